@@ -72,6 +72,11 @@ export interface UserChange {
   readonly isDeleted: boolean;
   /** The user's state before the change. */
   readonly before: StoredUserState;
+  /**
+   * Whether another process has replaced an unsalted hash. Its password may be unchanged, although
+   * authenticate() rejects it until verify() has run again.
+   */
+  readonly mayBeRehashed?: boolean;
 }
 
 /** The changes that have taken effect together, by user name. */
@@ -197,10 +202,13 @@ export class UserStore {
     const isGiven = this.#hasConfiguredPassword && name === defaultUserName;
     const state = isGiven ? { ...found, noPassword, passwords, scram } : found;
     if (isGiven && JSON.stringify(state) === known) return undefined;
+    const isReplacedPlainHash = (hash: string): boolean =>
+      !isStoredPassword(hash) && !state.passwords.includes(hash);
     return {
       account: this.#set(name, state),
       isDeleted: false,
       before: before ?? initialUserState,
+      mayBeRehashed: state.isOn && passwords.some(isReplacedPlainHash),
     };
   }
 

@@ -219,7 +219,10 @@ class TrackedCall extends ServerInterceptingCall implements Client {
     const { users } = this.#options;
     if (users === undefined) return;
     if (change.isDeleted || accountForHeader(users, this.#authorization) !== change.account) {
-      this.#endWith(status.UNAUTHENTICATED, "These credentials are no longer valid");
+      // UNAUTHENTICATED stops a worker for good. After UNAVAILABLE it logs in again.
+      if (change.mayBeRehashed === true)
+        this.#endWith(status.UNAVAILABLE, "The password must be verified again: call again");
+      else this.#endWith(status.UNAUTHENTICATED, "These credentials are no longer valid");
     } else if (hasLostPermission(change, this.#needs)) {
       // The status says that unanswered acknowledgements have failed, so those that began must end first.
       this.#isRevoked = true;
