@@ -177,6 +177,10 @@ export class ClusterNode {
     return this.index < this.#following.checkedHead;
   }
 
+  get hasHadLeader(): boolean {
+    return this.#members.hasHadLeader;
+  }
+
   get capabilities(): ClusterCapabilities {
     return this.#members;
   }
@@ -409,6 +413,7 @@ export class ClusterNode {
     else if (!roleHasNoServableData(this.#role))
       this.#stopForwarding = this.#servers.serve(emptyFollowerRows);
     this.#role = role;
+    if (role === "leading") this.#members.hasHadLeader = true;
     this.#options.onRole?.(role);
   }
 
@@ -505,13 +510,14 @@ export class ClusterNode {
 
   #sendHeartbeat(): void {
     const { name, base, peers, addresses = {} } = this.#options;
-    const { index, lagMs } = this;
+    const { index, lagMs, hasHadLeader } = this;
     const isJoining = !this.#rows.mayBeCopied;
     // Report the record after which this node needs the log. A node that is copying another node's
     // data does not know that yet, so it reports 0, which makes the leader retain the whole log.
     const applied = this.#rows.mustCopy ? 0 : this.#logRetention.oldest(base.appliedIndex);
     const about = { role: this.#reportedRole, lagMs, addresses, isFull: this.#disk.isFull };
-    const is = { isJoining, leads: this.#election.leads, differing: this.check.differing };
+    const { leads } = this.#election;
+    const is = { isJoining, leads, hasHadLeader, differing: this.check.differing };
     peers.broadcast(encodeHeartbeat({ node: name, index, applied, ...is, ...about }));
   }
 }

@@ -41,6 +41,20 @@ test("ClusterMembers reports whether a node recently announced that it leads", a
   assert.equal(members.isLeading("a", 100), false);
 });
 
+test("ClusterMembers learns from heartbeats whether the cluster has had a leader", () => {
+  for (const [heartbeat, expected] of [
+    [{ role: "following", hasHadLeader: false }, false],
+    [{ role: "taking over", leads: true }, false],
+    [{ role: "following", hasHadLeader: true }, true],
+    [{ role: "leading" }, true],
+  ] as const) {
+    const members = new ClusterMembers(new SimulatedClock(), "b");
+    members.receive(news("a", 10, heartbeat));
+    members.receive(news("c", 10));
+    assert.equal(members.hasHadLeader, expected, JSON.stringify(heartbeat));
+  }
+});
+
 test("ClusterMembers retains the log for nodes that were seen in the last hour", async () => {
   const clock = new SimulatedClock();
   const members = new ClusterMembers(clock, "b");

@@ -2,7 +2,7 @@
  * Tracks the other nodes of a shard through their heartbeats, in which each node reports its
  * progress. The information is not stored, and the order of writes does not depend on it. It
  * decides which node claims the lease first, how much log is retained, where a joining node copies
- * from, and when a rolling upgrade is complete.
+ * from, when a rolling upgrade is complete, and whether the whole cluster has restarted.
  */
 import { announcedCapabilities, decodeCapabilities } from "../base/capabilities.ts";
 import type { Capability, ClusterCapabilities } from "../base/capabilities.ts";
@@ -37,6 +37,8 @@ export interface Heartbeat {
   readonly isJoining: boolean;
   /** Whether the node is the leader or is taking over. */
   readonly leads?: boolean;
+  /** See ClusterMembers.hasHadLeader. Versions up to 0.2.0 do not send it. */
+  readonly hasHadLeader?: boolean;
   /** The role that is shown to operators and clients (see cluster-view.ts). */
   readonly role?: NodeView["role"];
   readonly lagMs?: number;
@@ -68,6 +70,11 @@ export class ClusterMembers implements ClusterCapabilities {
   #behindSince: number | undefined;
   /** Whether this node's disk is full, in which case other nodes are preferred as leader. */
   isFull = false;
+  /**
+   * Whether any node has led since all nodes were last stopped. Nodes pass this on in heartbeats, so
+   * it survives a rolling restart, and tells a takeover from the start of the cluster.
+   */
+  hasHadLeader = false;
 
   constructor(clock: Clock, node: string, timeoutMs = defaultClusterTimeouts.timeoutMs) {
     this.#clock = clock;
@@ -82,6 +89,7 @@ export class ClusterMembers implements ClusterCapabilities {
     const { node, featureLevel, capabilities } = heartbeat;
     const supported = featureLevel === undefined ? undefined : decodeCapabilities(capabilities);
     this.#members.set(node, { ...heartbeat, supported, heardAt: this.#clock.monotonic() });
+    this.hasHadLeader ||= heartbeat.hasHadLeader === true || heartbeat.role === "leading";
     return heartbeat;
   }
 

@@ -233,6 +233,7 @@ export class ClusterServer {
     let engine: Engine | undefined;
     const server = await Server.start(config, {
       ...parts,
+      isTakeover: parts.isTakeover === true || this.#opened?.hasHadLeader === true,
       join: shards && (async (context) => shards.join(must(engine), context, await this.#node)),
       node: {
         openPort: (name) => this.#ports.opener(name, true),

@@ -7,7 +7,7 @@ import { UserStore } from "../engine/auth/user-store.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { readSettings } from "./config/read-settings.ts";
 import { buildServerConfig } from "./config/server-config.ts";
-import { applyPasswordSettings } from "./protection.ts";
+import { applyFollowerPasswordSettings, applyPasswordSettings } from "./protection.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 
@@ -16,14 +16,18 @@ type Flags = Readonly<Record<string, string>>;
 /** Sets up users that persist across restarts. */
 async function setUp() {
   const { shard } = await openTestShard();
-  const start = async (flags: Flags = {}): Promise<{ users: UserStore; warnings: string[] }> => {
+  const start = async (flags: Flags = {}, isTakeover = false) => {
     const users = new UserStore(shard, new SeededRandom(1));
     const warnings: string[] = [];
-    const config = buildServerConfig(readSettings({ flags, environment: {} }).values);
-    await applyPasswordSettings(users, config, (text) => void warnings.push(text));
-    return { users, warnings };
+    const config = { ...configOf(flags), isTakeover };
+    const protection = await applyPasswordSettings(users, config, (it) => void warnings.push(it));
+    return { users, warnings, protection };
   };
   return { shard, start };
+}
+
+function configOf(flags: Flags) {
+  return buildServerConfig(readSettings({ flags, environment: {} }).values);
 }
 
 const password = { requirepass: "pw" };
@@ -144,6 +148,64 @@ test("applyPasswordSettings(): a stored password persists, unless the settings o
   await (await start(password)).users.setDefaultPassword("new");
   assert.equal(await (await start(password)).users.hasOnlyPassword("default", "pw"), true);
   assert.equal(await (await start()).users.hasOnlyPassword("default", "new"), true);
+});
+
+test("a takeover applies every configured password except the replaced one", async () => {
+  const { shard, start } = await setUp();
+  const first = await start(password);
+  await first.users.change("default", ["reset", "on", ">new", "+@all"], names);
+  const stored = first.users.default.access.state.passwords;
+  assert.doesNotMatch(Buffer.from(shard.tip.get("Adefault") ?? []).toString(), /[0-9a-f]{64}|^$/);
+  // The last takeover shows that a node with another password does not end the replacement.
+  for (const [requirepass, valid] of [
+    ["pw", "new"],
+    ["new", "new"],
+    ["third", "third"],
+    ["pw", "new"],
+  ] as const) {
+    const { users, warnings } = await start({ requirepass }, true);
+    assert.equal(await users.hasOnlyPassword("default", valid), true, requirepass);
+    assert.equal(warnings.length, requirepass === "new" ? 0 : 1);
+    // Another hash would end the calls on other shards.
+    if (valid === "new") assert.deepEqual(users.default.access.state.passwords, stored);
+  }
+});
+
+for (const cause of ["restart", "reload", "removal of the password"] as const) {
+  test(`a replaced password is valid in takeovers after a ${cause}`, async () => {
+    const { start } = await setUp();
+    const { users, protection } = await start(password);
+    await users.setDefaultPassword("new");
+    if (cause === "restart") await start(password);
+    else if (cause === "reload") {
+      for (const each of ["third", "pw"]) protection.changePassword(each);
+      await until(() => users.default.access.state.replacedPassword === undefined);
+    } else await users.setDefaultPassword("");
+    assert.equal(await (await start(password, true)).users.hasOnlyPassword("default", "pw"), true);
+  });
+}
+
+test("a follower accepts the same password as a leader with its settings", async () => {
+  const { shard, start } = await setUp();
+  const follow = async (flags: Flags): Promise<UserStore> => {
+    const users = new UserStore(shard, new SeededRandom(2));
+    await applyFollowerPasswordSettings(users, configOf(flags));
+    return users;
+  };
+  const leader = await start(password);
+  const early = await follow(password);
+  const other = await follow({ requirepass: "third" });
+  await leader.users.setDefaultPassword("new");
+  for (const users of [early, other]) users.reload(shard.tip);
+  assert.equal(early.authenticate("default", "pw"), undefined);
+  await until(() => other.hasOnlyPassword("default", "third"));
+  const followers = [early, await follow(password)];
+  for (const users of followers) assert.equal(await users.hasOnlyPassword("default", "new"), true);
+  await start(password);
+  for (const users of followers) {
+    users.reload(shard.tip);
+    assert.notEqual(users.authenticate("default", "pw"), undefined);
+  }
 });
 
 test("the warning of a lockout checks other users only when its administrator is gone", async (t) => {

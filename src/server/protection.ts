@@ -6,6 +6,9 @@
  * that user's record stores this fact. A database that has users but never had such a password
  * stays open, with a warning, because programs and data directories of earlier versions rely on
  * that.
+ *
+ * The configured password takes precedence over the stored one, except in a takeover after a client
+ * has replaced that very password.
  */
 import { CronosError, toCronosError } from "../base/errors.ts";
 import type { StoredUserState } from "../engine/auth/access.ts";
@@ -34,7 +37,7 @@ const changeUsers = adminAccessRequest("acl|setuser");
  */
 export async function applyPasswordSettings(
   users: UserStore,
-  config: ServerConfig & { readonly keepsStoredPassword?: boolean | undefined },
+  config: ServerConfig & { readonly isTakeover?: boolean | undefined },
   warn: Warn,
 ): Promise<PasswordProtection> {
   const { respPassword, isInsecure } = config;
@@ -44,19 +47,33 @@ export async function applyPasswordSettings(
     const reason = toCronosError(error).message;
     warn(`Cannot record whether later starts require a password: ${reason}`);
   });
+  const forgetReplaced = (password?: string): Promise<void> =>
+    users.forgetReplacedPassword(password).catch((error: unknown) => {
+      const reason = toCronosError(error).message;
+      warn(`Cannot record that the password in the settings is valid again: ${reason}`);
+    });
   let stopWarning: (() => void) | undefined;
-  const changePassword = (password: string): void => {
+  const requirePassword = (password: string): void => {
     stopWarning?.();
-    users.requirePassword(toBinaryString(password));
+    users.requirePassword(password);
     // Rehashing can run in the background, because it changes only how the password is displayed.
     users.rehashPasswords(defaultUserName).catch(() => undefined);
-    stopWarning = warnOfChangedPassword(users, toBinaryString(password), warn);
+    stopWarning = warnOfChangedPassword(users, password, warn);
   };
-  const isReplaced = config.keepsStoredPassword === true && !users.default.access.state.noPassword;
-  if (respPassword !== undefined && !isReplaced) {
-    await warnOfStoredPassword(users, toBinaryString(respPassword), warn);
-    changePassword(respPassword);
+  const configured = respPassword === undefined ? undefined : toBinaryString(respPassword);
+  // A removed password always returns, because this node may be reachable from other machines.
+  if (config.isTakeover !== true || users.default.access.state.noPassword) await forgetReplaced();
+  if (configured !== undefined && (await users.wasReplaced(configured))) {
+    await warnOfOtherPassword(users, configured, warn);
+    stopWarning = warnOfChangedPassword(users, configured, warn);
+  } else if (configured !== undefined) {
+    await warnOfStoredPassword(users, configured, warn);
+    requirePassword(configured);
   }
+  const changePassword = (password: string): void => {
+    requirePassword(toBinaryString(password));
+    void forgetReplaced(toBinaryString(password));
+  };
   if (config.requiresAuth && isPasswordless(users.default)) {
     warn(
       "--auth-enabled protects only time series: every client of RESP, gRPC and the rest of HTTP " +
@@ -72,15 +89,30 @@ export async function applyPasswordSettings(
  * Applies the password like applyPasswordSettings(), but on a follower, which neither writes nor
  * warns.
  */
-export function applyFollowerPasswordSettings(
+export async function applyFollowerPasswordSettings(
   users: UserStore,
-  config: ServerConfig,
-): PasswordProtection {
-  const changePassword = (password: string): void =>
-    users.requirePassword(toBinaryString(password));
-  if (config.respPassword !== undefined) changePassword(config.respPassword);
-  else if (!config.isInsecure) refuseToOpen(users);
-  return { changePassword };
+  { respPassword, isInsecure }: ServerConfig,
+): Promise<PasswordProtection> {
+  if (respPassword === undefined && !isInsecure) refuseToOpen(users);
+  let configured = respPassword === undefined ? undefined : toBinaryString(respPassword);
+  const replaced = (): string | undefined => users.default.access.state.replacedPassword;
+  const requireUnlessReplaced = async (): Promise<void> => {
+    const password = configured;
+    const hash = replaced();
+    if (password === undefined) return;
+    if (hash !== undefined && (await users.wasReplaced(password))) return;
+    if (password === configured && hash === replaced()) users.requirePassword(password);
+  };
+  // The store switches to the stored password as soon as any configured password is replaced,
+  // because checking which one takes time.
+  users.onChange(({ account, before }) => {
+    if (account === users.default && before.replacedPassword !== replaced())
+      requireUnlessReplaced().catch(() => undefined);
+  });
+  await requireUnlessReplaced();
+  return {
+    changePassword: (password) => users.requirePassword((configured = toBinaryString(password))),
+  };
 }
 
 function publicAddressOf({ resp, http, grpc, mongo, admin }: ServerConfig): string | undefined {
@@ -135,15 +167,18 @@ async function warnOfStoredPassword(users: UserStore, password: string, warn: Wa
 function warnOfChangedPassword(users: UserStore, password: string, warn: Warn): () => void {
   return users.onChange(({ account, before }) => {
     if (account !== users.default || !passwordsDiffer(before, account.access.state)) return;
-    const check = async (): Promise<void> => {
-      if (await users.hasOnlyPassword(defaultUserName, password)) return;
-      warn(
-        "The password of the user default was changed, but the settings have another one, which " +
-          "is valid again after a restart: change CRONOS_REQUIREPASS, too",
-      );
-    };
-    check().catch((error: unknown) => warn(toCronosError(error).message));
+    warnOfOtherPassword(users, password, warn).catch((error: unknown) => {
+      warn(toCronosError(error).message);
+    });
   });
+}
+
+async function warnOfOtherPassword(users: UserStore, password: string, warn: Warn): Promise<void> {
+  if (await users.hasOnlyPassword(defaultUserName, password)) return;
+  warn(
+    "The password of the user default was changed, but the settings have another one, which " +
+      "is valid again after a restart: change CRONOS_REQUIREPASS, too",
+  );
 }
 
 /** Warns if no user can manage users any more. The check runs now and after each change. */

@@ -185,8 +185,11 @@ export interface ServerDependencies {
   readonly isEmbedded?: boolean;
   /** The reloadable settings. If omitted, reloading is not supported. */
   readonly settings?: ReloadableSettings | undefined;
-  /** Whether the stored password replaces the configured one, as it did before a crash. */
-  readonly keepsStoredPassword?: boolean | undefined;
+  /**
+   * Whether this Server succeeds a crashed process of shard 0 or an earlier leader, while the
+   * server or cluster as a whole has kept running.
+   */
+  readonly isTakeover?: boolean | undefined;
   /** Answers health probes until the server is ready. */
   readonly probes?: HealthProbePort | undefined;
   /** The cluster node that this Server serves until its next role change (see node-ports.ts). */
@@ -298,16 +301,12 @@ export class Server {
     // change.
     const config = deps.settings?.config ?? given;
     if (config !== given) engine.changeSettings(config.engine);
-    const { keepsStoredPassword } = deps;
+    const { isTakeover } = deps;
     let protection: PasswordProtection;
     try {
       if (deps.node?.leader === undefined)
-        protection = await applyPasswordSettings(
-          engine.users,
-          { ...config, keepsStoredPassword },
-          warn,
-        );
-      else protection = applyFollowerPasswordSettings(engine.users, config);
+        protection = await applyPasswordSettings(engine.users, { ...config, isTakeover }, warn);
+      else protection = await applyFollowerPasswordSettings(engine.users, config);
     } catch (error) {
       await engine.close();
       throw error;

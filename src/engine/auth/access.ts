@@ -70,6 +70,11 @@ export interface StoredUserState extends AclRules {
    * start without one can be detected.
    */
   readonly hadPassword?: boolean;
+  /**
+   * Set on the default user to the salted hash of the configured password that a client has
+   * replaced, so that a takeover does not make that password valid again. It permits no login.
+   */
+  readonly replacedPassword?: string;
   /** Permissions on time series. If omitted, only an unrestricted user can access time series. */
   readonly series?: SeriesPermissions;
 }

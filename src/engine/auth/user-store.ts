@@ -9,6 +9,7 @@
  * Changes to different users run concurrently, because hashing a new password is slow.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
+import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { wallTimeMs } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
@@ -198,7 +199,13 @@ export class UserStore {
     const known = JSON.stringify(before);
     if (text === known) return undefined;
     const found = JSON.parse(text) as StoredUserState;
-    const { noPassword, passwords, scram = {} } = before ?? found;
+    const { noPassword, passwords, scram = {}, replacedPassword } = before ?? found;
+    // A follower learns here that a client of the leader has replaced the configured password.
+    const isReplaced = (found.replacedPassword ?? replacedPassword) !== replacedPassword;
+    if (isReplaced && !this.#isReplica) {
+      this.#hasConfiguredPassword = false;
+      this.#configuredHash = undefined;
+    }
     const isGiven = this.#hasConfiguredPassword && name === defaultUserName;
     const state = isGiven ? { ...found, noPassword, passwords, scram } : found;
     if (isGiven && JSON.stringify(state) === known) return undefined;
@@ -335,6 +342,33 @@ export class UserStore {
     return (await this.#passwords.reveal(passwords, [sha256]))[0] === sha256;
   }
 
+  /** Returns true if this is the configured password that a client has replaced. */
+  async wasReplaced(password: string): Promise<boolean> {
+    const { replacedPassword } = this.default.access.state;
+    if (replacedPassword === undefined) return false;
+    const sha256 = passwordHash(password);
+    return (await this.#passwords.reveal([replacedPassword], [sha256]))[0] === sha256;
+  }
+
+  /**
+   * Makes wasReplaced() false for `password`, or for all passwords if it is omitted. Resolves once
+   * that is durable.
+   */
+  forgetReplacedPassword(password?: string): Promise<void> {
+    return this.#enqueue([defaultUserName], async () => {
+      if (this.default.access.state.replacedPassword === undefined) return;
+      if (password !== undefined && !(await this.wasReplaced(password))) return;
+      // Edit the row, because the state in memory may have a password that must not be stored.
+      await this.#shard.execute((tx) => {
+        const key = prefix + defaultUserName;
+        const row = JSON.parse(asBuffer(must(tx.get(key))).toString()) as StoredUserState;
+        tx.useReserve(RESERVE_BYTES);
+        tx.put(key, Buffer.from(JSON.stringify(withoutReplacedPassword(row))));
+      });
+      this.#set(defaultUserName, withoutReplacedPassword(this.default.access.state));
+    });
+  }
+
   /** Makes this the default user's only password until the database is closed. It is not stored. */
   requirePassword(password: string): void {
     const { state } = this.default.access;
@@ -343,12 +377,11 @@ export class UserStore {
     const isOther =
       this.#configuredHash !== undefined && this.#configuredHash !== passwordHash(password);
     if (isOther) void this.logins.endAllOf(defaultUserName);
-    this.#configuredHash = passwordHash(password);
-    this.#set(defaultUserName, {
-      ...state,
-      noPassword: false,
-      passwords: [passwordHash(password)],
-    });
+    const sha256 = (this.#configuredHash = passwordHash(password));
+    // Keep a stored hash of the same password. Other shards have verified their calls against it,
+    // and the next leader may use it.
+    const hash = this.#passwords.cachedMatch(sha256, state.passwords) ?? sha256;
+    this.#set(defaultUserName, { ...state, noPassword: false, passwords: [hash] });
     // Notify listeners, so that clients that connected without a password lose their permissions.
     this.#notify([{ account: this.default, isDeleted: false, before: state }]);
   }
@@ -433,9 +466,15 @@ export class UserStore {
       const changed = change(shown);
       if (changed === shown) return;
       checkName(name);
-      const state = await this.#withKeys(changed, before, given);
-      const account = await (before ? this.#store(name, state) : this.#create(name, state));
       const isOther = shown !== undefined && passwordsDiffer(shown, changed);
+      const replaced = isOther && name === defaultUserName ? this.#configuredHash : undefined;
+      const [replacedPassword] =
+        replaced === undefined
+          ? [before?.replacedPassword]
+          : await this.#passwords.store([replaced], before?.passwords ?? []);
+      const hashed = await this.#withKeys(changed, before, given);
+      const state = replacedPassword === undefined ? hashed : { ...hashed, replacedPassword };
+      const account = await (before ? this.#store(name, state) : this.#create(name, state));
       if (isOther && name === defaultUserName) this.#configuredHash = undefined;
       this.#notify([{ account, isDeleted: false, before: before ?? initialUserState }]);
       if (isOther || (before?.isOn === true && !state.isOn)) await this.logins.endAllOf(name);
@@ -463,13 +502,10 @@ export class UserStore {
       // requirePassword() bypasses the queue and may have run meanwhile. Do not restore the old
       // password.
       if (this.#accounts.get(name)?.access.state !== state) return;
-      if (String(renewed.passwords) === String(state.passwords) && !hasMoreKeys(renewed, state)) {
-        return;
-      }
       if (isGiven) {
         this.#configuredPassword = [];
         this.#set(name, renewed);
-      } else {
+      } else if (passwordsDiffer(renewed, state) || hasMoreKeys(renewed, state)) {
         await this.#store(name, renewed);
       }
     });
@@ -615,6 +651,11 @@ export function preloadUsers(view: ReadView): Steps<PreloadedUsers> {
     const state = JSON.parse(asBuffer(value).toString()) as StoredUserState;
     return [key.slice(prefix.length), new UserPermissions(state)] as const;
   });
+}
+
+function withoutReplacedPassword(state: StoredUserState): StoredUserState {
+  const { replacedPassword: _, ...rest } = state;
+  return rest;
 }
 
 function hasMoreKeys({ scram: after = {} }: StoredUserState, before: StoredUserState): boolean {

@@ -95,6 +95,8 @@ export interface RunningClusterNode {
   readonly view: ClusterView;
   /** See ClusterNode.isCatchingUp. */
   readonly isCatchingUp: boolean;
+  /** See ClusterMembers.hasHadLeader. */
+  readonly hasHadLeader: boolean;
   /**
    * True if a role change now would be graceful and all nodes support resuming client connections.
    */
@@ -272,6 +274,9 @@ function opened(
     },
     get mayResumeClients() {
       return node.holdsLease && node.capabilities.supports("clientHandover");
+    },
+    get hasHadLeader() {
+      return node.hasHadLeader;
     },
     get isCatchingUp() {
       return node.isCatchingUp;

@@ -27,8 +27,6 @@ export interface ShardProcessInfo {
   readonly shard: number;
   /** Whether the process is part of the server's start, and will get the command "opened". */
   readonly isServerStarting?: boolean;
-  /** Whether a client has replaced the configured password since the server started. */
-  readonly isPasswordReplaced?: boolean;
   /** The number of shard processes on this machine, which share the memory budget. */
   readonly processCount: number;
   /** The directory of the local sockets that link the processes. */
@@ -97,7 +95,6 @@ export type ShardToSupervisorMessage =
   /** Accepts or refuses an offered socket, before anything is read from it. */
   | { readonly kind: "offered"; readonly isTaken: boolean }
   | { readonly kind: "reloaded"; readonly values: SettingValues }
-  | { readonly kind: "password"; readonly isReplaced: boolean }
   | { readonly kind: "pong" }
   /** Reports that the process cannot answer pings, because a script is holding its thread. */
   | { readonly kind: "busy" }

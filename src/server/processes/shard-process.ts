@@ -96,7 +96,7 @@ export class ShardProcess {
   constructor(processInfo: ShardProcessInfo, config: ServerConfig, deps: ShardProcessDependencies) {
     this.#processInfo = processInfo;
     this.#config = config;
-    this.#deps = deps;
+    this.#deps = { ...deps, isTakeover: processInfo.isServerStarting !== true };
     this.#ports = new SharedPortAcceptor(processInfo, deps.clock);
     this.#serveReplica = createStaleReadServerFactory(processInfo, config, deps);
     this.#shardPort = processInfo.before?.shardPort;
@@ -165,11 +165,7 @@ export class ShardProcess {
     const server = await Server.start(this.#config, {
       ...this.#deps,
       openEngine: async (_, reports) => (engine = await this.#open({ ...reports, sendPoints })),
-      join: (context) => {
-        reportPasswordChanges(must(engine).users);
-        return this.#join(must(engine), context);
-      },
-      keepsStoredPassword: this.#processInfo.isPasswordReplaced,
+      join: (context) => this.#join(must(engine), context),
     });
     await this.#ready(server.readyLine);
     return () => server.stop();
@@ -387,12 +383,4 @@ export class ShardProcess {
 interface Deferred {
   readonly promise: Promise<void>;
   readonly resolve: () => void;
-}
-
-/** Notifies the supervisor, so that a crash of this process does not restore a revoked password. */
-function reportPasswordChanges(users: Engine["users"]): void {
-  users.onChange(({ account }) => {
-    const given = account === users.default ? users.givenDefault : undefined;
-    if (given) void sendToSupervisor({ kind: "password", isReplaced: given.sha256 === undefined });
-  });
 }

@@ -72,7 +72,6 @@ export class Supervisor {
   #processCount = 1;
   /** The settings that are currently in effect. */
   #values: SettingValues;
-  #isPasswordReplaced = false;
   #state: "starting" | "ready" | "handing over" | "stopping" = "starting";
   /** The promise chain that applies plans one at a time. */
   #planQueue = Promise.resolve();
@@ -229,7 +228,6 @@ export class Supervisor {
       processCount: this.#processCount,
       linksDir: this.#linksDir,
       isServerStarting: this.#state === "starting",
-      isPasswordReplaced: this.#isPasswordReplaced,
       ...known,
     };
     const start = {
@@ -269,7 +267,6 @@ export class Supervisor {
       this.#deps.log.info(about, "A shard is ready");
       this.#ports.assignWaiting();
     } else if (message.kind === "planned") this.#enqueuePlan(message);
-    else if (message.kind === "password") this.#isPasswordReplaced = message.isReplaced;
     else if (message.kind === "surplus") this.#enqueueRemoval(shard);
     else if (message.kind === "pong" || message.kind === "serving") this.#ports.assignWaiting();
     else if (message.kind === "reloaded" && shard === META_SHARD) this.#reloaded(message.values);
