@@ -4,6 +4,7 @@ import type { TestContext } from "node:test";
 import { EngineFixture } from "../../../test/support/engine-fixture.ts";
 import type { FixtureOptions } from "../../../test/support/engine-fixture.ts";
 import { hasCode } from "../../../test/support/test-shard.ts";
+import { TurnCounter } from "../../../test/support/turn-counter.ts";
 import { REMOVALS_PER_SLICE } from "../../models/events/deliveries/consumers.ts";
 import { schedulerOf } from "../../ports/scheduler.ts";
 import type { WorkFailure, WorkHandler, WorkOptions } from "./events-api.ts";
@@ -152,6 +153,24 @@ test("a handler that times out fails, and its signal is aborted", async (t) => {
   assert.deepEqual(reasons, ["Handler took longer than 5000 ms"]);
   assert.deepEqual(failures, ["hangs@1 Handler took longer than 5000 ms"]);
   assert.equal(db.events.counts().deadLetters, 1);
+  await worker.close();
+});
+
+test("handlers that time out together fail in several turns, unless they have ended by then", async (t) => {
+  const { db, work, failures } = await opened(t, { topic: { maxAttempts: 1 } });
+  await db.publishRange(0, 400);
+  const aborted = new TurnCounter();
+  let finishLast = (): void => {};
+  const worker = work({ timeoutMs: 5000, concurrency: 400 }, (_event, { signal }) => {
+    signal.addEventListener("abort", () => {
+      aborted.count();
+      if (aborted.total === 100) finishLast();
+    });
+    return new Promise<void>((resolve) => (finishLast = resolve));
+  });
+  await db.advance(5000);
+  assert.deepEqual([aborted.total, failures.length, worker.running], [399, 399, 0]);
+  assert.ok(aborted.inTurnMax <= 200, String(aborted.inTurnMax));
   await worker.close();
 });
 

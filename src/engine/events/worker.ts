@@ -6,6 +6,7 @@
  *      └──(the subscription ended)──▶ resubscribing, unless the error is permanent
  */
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
+import { getOrCreate } from "../../base/maps.ts";
 import { isPermanentError } from "../../base/permanent-error.ts";
 import {
   formatTruncatedStack,
@@ -14,6 +15,7 @@ import {
 } from "../../base/thrown-text.ts";
 import { WORKER_GROUP_NAME_DEFAULT } from "../../models/events/results/event-results.ts";
 import { checkTextSize, RESULT_BYTES_MAX } from "../../models/events/results/result-row.ts";
+import { CleanupQueue } from "../../ports/cleanup-queue.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { isTracing, detachFromTrace } from "../../ports/tracing.ts";
 import { inOwnSequence } from "../common/call-sequence.ts";
@@ -35,6 +37,14 @@ const CONCURRENCY_MAX = 10_000;
 /** The delay before resubscribing after the subscription has ended. */
 const RESUBSCRIBE_MS = 1000;
 const WARN_INTERVAL_MS = 1000;
+
+const expiryQueues = new WeakMap<Clock, CleanupQueue>();
+
+/** The handlers of all workers can time out together, when a service that they call hangs. */
+function expiriesOf(clock: Clock): CleanupQueue {
+  const options = { operation: "timeouts of handlers", costMax: 64 };
+  return getOrCreate(expiryQueues, clock, () => new CleanupQueue(clock, options));
+}
 
 type CloseOptions = NonNullable<Parameters<EventWorker["close"]>[0]>;
 const closeOptionsShape = objectWithFields<CloseOptions>({ timeoutMs: optional(numberShape) });
@@ -263,18 +273,22 @@ export class Worker implements EventWorker {
   ): Promise<unknown> {
     const { clock, timeLimit = clock.after.bind(clock) } = this.#deps;
     let timer: Timer | undefined;
+    let hasEnded = false;
     const expired = new Promise<never>((_, reject) => {
-      timer = timeLimit(timeoutMs, () => {
+      const expire = (): void => {
+        if (hasEnded) return;
         const error = new CronosError("TIMEOUT", `Handler took longer than ${timeoutMs} ms`);
         // Reject before aborting, so that a handler that returns on abort does not count as a
         // success.
         reject(error);
         event.abort(error);
-      });
+      };
+      timer = timeLimit(timeoutMs, () => expiriesOf(clock).add(expire));
     });
     try {
       return await Promise.race([work, expired]);
     } finally {
+      hasEnded = true;
       timer?.cancel();
     }
   }
