@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { dayMs, openLibrary } from "../../../test/support/library-database.ts";
+import { TurnCounter } from "../../../test/support/turn-counter.ts";
+import { EventResultStore } from "../../models/events/results/event-results.ts";
 import { ResultWaiterRegistry } from "../../models/events/results/result-waiters.ts";
+import { WAITERS_PER_TURN } from "./results-service.ts";
 
 test("result() waits for completion, progress or its timeout", async (t) => {
   const { events, clock } = await openLibrary(t);
@@ -50,4 +53,25 @@ test("result() does not read its event again when another topic has a seek or is
   assert.equal(waits.mock.callCount(), 1);
   await clock.advance(500);
   assert.equal((await result)?.state, "pending");
+});
+
+test("the callers of result() that one change wakes continue in several turns", async (t) => {
+  const { events, clock } = await openLibrary(t);
+  await events.publish({ topic: "t", id: "a", in: 1000, payload: "x" });
+  const results = Array.from({ length: 1500 }, () => events.result("t", "a", { waitMs: dayMs }));
+  await clock.advance(1);
+  const reads = new TurnCounter();
+  const { find } = EventResultStore.prototype;
+  t.mock.method(
+    EventResultStore.prototype,
+    "find",
+    function (this: EventResultStore, ...args: Parameters<typeof find>) {
+      reads.count();
+      return find.apply(this, args);
+    },
+  );
+  events.work({ topic: "t" }, () => {});
+  await clock.advance(1000);
+  for (const result of await Promise.all(results)) assert.equal(result?.state, "acknowledged");
+  assert.ok(reads.inTurnMax <= 3 * WAITERS_PER_TURN, String(reads.inTurnMax));
 });

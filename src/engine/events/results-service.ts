@@ -9,20 +9,29 @@ import { topicRefName, topicRef } from "../../models/events/messages/topic-ref.t
 import { checkTextSize, PROGRESS_BYTES_MAX } from "../../models/events/results/result-row.ts";
 import { checkTopicName } from "../../models/events/topics/catalog.ts";
 import type { FailurePolicy } from "../../models/events/topics/topic.ts";
+import { CleanupQueue } from "../../ports/cleanup-queue.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { awaitResult, isResultFinalOrUpdated } from "./await-result.ts";
 import type { ResultOptions } from "./results-api.ts";
 
+/** Each caller then reads its event again, which takes about 40 µs. */
+export const WAITERS_PER_TURN = 256;
+
 export class EventResultsService {
   readonly #shard: Shard;
   readonly #model: EventsModel;
   readonly #clock: Clock;
+  readonly #woken: CleanupQueue;
 
   constructor(parts: { shard: Shard; model: EventsModel; clock: Clock }) {
     this.#shard = parts.shard;
     this.#model = parts.model;
     this.#clock = parts.clock;
+    this.#woken = new CleanupQueue(parts.clock, {
+      operation: "waits for results",
+      costMax: WAITERS_PER_TURN,
+    });
   }
 
   /**
@@ -91,6 +100,8 @@ export class EventResultsService {
     alive.cancel();
     timer?.cancel();
     signal?.removeEventListener("abort", wake);
+    signal?.throwIfAborted();
+    await new Promise<void>((resolve) => this.#woken.add(resolve));
     signal?.throwIfAborted();
   }
 }
