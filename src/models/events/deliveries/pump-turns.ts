@@ -14,6 +14,7 @@ import type { Scheduler, SchedulerClock } from "../../../ports/scheduler.ts";
 export const DELIVERIES_PER_TURN = 1024;
 /** This many further events of a batch take about as long as a delivery. */
 const EVENTS_PER_DELIVERY = 16;
+const DELIVERIES_PER_EMPTY_RUN = 2;
 
 export class PumpTurns {
   readonly #clock: SchedulerClock;
@@ -35,7 +36,18 @@ export class PumpTurns {
   /** Skipped ranges and parked events count like the events of a batch. */
   countDelivery(events: number): void {
     this.#scheduler.noteDelivery();
-    this.#deliveries += 1 + Math.floor(events / EVENTS_PER_DELIVERY);
+    this.#count(1 + Math.floor(events / EVENTS_PER_DELIVERY));
+  }
+
+  /** Runs the pump. Finding nothing takes time too, and thousands of groups can finish together. */
+  run(pump: () => void): void {
+    const before = this.#deliveries;
+    pump();
+    if (this.#deliveries === before) this.#count(DELIVERIES_PER_EMPTY_RUN);
+  }
+
+  #count(deliveries: number): void {
+    this.#deliveries += deliveries;
     // A few deliveries stay in the count, so that a single job does not pay for another callback.
     if (this.#isEndScheduled || this.#deliveries < DELIVERIES_PER_TURN / 4) return;
     this.#isEndScheduled = true;

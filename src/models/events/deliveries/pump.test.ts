@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
 import { openLibrary } from "../../../../test/support/library-database.ts";
 import { subscribeInbox } from "../../../../test/support/model-inbox.ts";
+import { TurnCounter } from "../../../../test/support/turn-counter.ts";
 import { must } from "../../../base/assert.ts";
 import { schedulerOf } from "../../../ports/scheduler.ts";
 import { EventRangeList } from "../groups/event-range-list.ts";
@@ -153,3 +154,21 @@ for (const work of ["skip", "park"]) {
     assert.ok(ranges.inTurnMax < 0.8 * ranges.total, JSON.stringify(ranges));
   });
 }
+
+test("groups that find nothing to deliver share a turn too", async (t) => {
+  const db = await EngineFixture.start(t);
+  const { model } = db.engine.shardParts.topics;
+  const subscribing = Array.from({ length: 900 }, (_, n) =>
+    subscribeInbox(model, { topic: `t${n}` }),
+  );
+  const groups = (await Promise.all(subscribing)).map(({ member }) => member.group);
+  await db.advance(1);
+  const runs = new TurnCounter();
+  for (const group of groups) {
+    model.dispatcher.requestPump(group);
+    Object.defineProperty(group, "isWriteFailing", { get: () => void runs.count() });
+  }
+  await db.advance(1);
+  assert.equal(runs.total, groups.length);
+  assert.ok(runs.inTurnMax < groups.length, String(runs.inTurnMax));
+});

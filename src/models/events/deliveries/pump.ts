@@ -113,7 +113,7 @@ export class DeliveryPump {
     if (group.pumpPause !== undefined) return;
     if (this.#turns.isFull) return this.#waitForTurn(group);
     group.pumpScheduled = group.isPumpUnfinished = false;
-    if (!this.#closed) this.#run(group);
+    if (!this.#closed) this.#turns.run(() => this.#run(group));
   }
 
   #waitForTurn(group: Group): void {
