@@ -8,6 +8,7 @@ import { hasCode } from "../../../../test/support/test-shard.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { readDeadLetters } from "../groups/dead-letters.ts";
 import type { TopicSettings } from "../topics/topic.ts";
+import { OPERATION_OUTCOMES } from "./delivery-outcome-writer.ts";
 
 /** Creates a topic with these events and delivers them one by one to a single member. */
 async function handedOut(t: TestContext, ids: string, settings: Partial<TopicSettings> = {}) {
@@ -101,3 +102,28 @@ test("cancelled events that are skipped while writes are refused are finished la
   const at = groups.get(catalog.get("t"), "g").partitions.get(0);
   assert.deepEqual([at?.lag, at?.committedOffset, inbox.ids], [0, 3, []]);
 });
+
+for (const isClosed of [false, true]) {
+  test(`outcomes beyond a turn wait for ${isClosed ? "a close" : "the next turn"}`, async (t) => {
+    const count = OPERATION_OUTCOMES + 100;
+    const events = await EventsShard.open({ partitions: 1, maxAttempts: 1 });
+    t.after(() => events.close());
+    const { model, clock } = events;
+    const event = { topic: "t", at: clock.now(), payload: "p" };
+    await events.publish(Array.from({ length: count }, (_, n) => ({ ...event, id: `e${n}` })));
+    const { inbox, member } = await subscribeInbox(model, { credits: count });
+    await clock.advance(1);
+    let ms = clock.monotonic();
+    const slow = t.mock.method(clock, "monotonic", () => (ms += 10));
+    const stored = inbox.deliveries.map((it) => model.responses.settle(it.deliveryId, failed));
+    await new Promise<void>((resolve) => clock.soon(resolve));
+    assert.equal(member.group.deadLetters, OPERATION_OUTCOMES);
+    if (isClosed) {
+      model.close();
+      assert.equal(member.group.deadLetters, count);
+    }
+    await Promise.all(stored);
+    slow.mock.restore();
+    assert.equal(member.group.deadLetters, count);
+  });
+}

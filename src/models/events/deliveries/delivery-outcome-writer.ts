@@ -1,7 +1,7 @@
 /**
  * Stores the outcome of deliveries: acknowledged, failed (a retry row, or a dead letter when the
  * attempts are used up), or postponed. Outcomes that arrive in the same tick of the event loop are
- * stored by one operation, which writes each group position once. An outcome that is part of a
+ * stored together, which writes each group position once; thousands take several turns. An outcome that is part of a
  * transaction is stored by that transaction.
  */
 import { must } from "../../../base/assert.ts";
@@ -38,6 +38,10 @@ import type { AttemptHistoryEntry } from "../topics/history-entry.ts";
  * handler results that it writes.
  */
 const OPERATION_BYTES = 4 * 1024 * 1024;
+/** An outcome takes up to 50 µs, if it is a failure or the only one of its partition. */
+export const OPERATION_OUTCOMES = 512;
+/** After this time, the remaining outcomes wait for the next turn of the event loop. */
+const TURN_MS = 8;
 /**
  * An upper bound of the size of the rate limit rows that are written together with a group's
  * position in a partition.
@@ -185,9 +189,16 @@ export class DeliveryOutcomeWriter {
     if (delivery.group.topic.isHeld) return this.#queueAfterCommit(pending);
     delivery.isAcknowledged = outcome.ok;
     this.#pending.push(pending);
+    this.#schedule();
+  }
+
+  #schedule(): void {
     if (this.#scheduled) return;
     this.#scheduled = true;
-    this.#clock.soon(() => this.#storePending(true));
+    this.#clock.soon(() => {
+      this.#scheduled = false;
+      this.#storePending(true, TURN_MS);
+    });
   }
 
   #queueAfterCommit(pending: Pending): void {
@@ -254,14 +265,18 @@ export class DeliveryOutcomeWriter {
 
   /** Stores the outcomes of this tick, so that they count toward the running time slice. */
   storeNow(): void {
-    this.#storePending(true);
+    this.#storePending(true, TURN_MS);
   }
 
-  #storePending(mayWait: boolean): void {
-    this.#scheduled = false;
+  #storePending(mayWait: boolean, ms = Number.POSITIVE_INFINITY): void {
     const pending = this.#pending;
     this.#pending = [];
+    const end = pending.length > OPERATION_OUTCOMES ? this.#clock.monotonic() + ms : undefined;
     for (let from = 0; from < pending.length;) {
+      if (from > 0 && end !== undefined && this.#clock.monotonic() >= end) {
+        this.#pending = pending.slice(from).concat(this.#pending);
+        return this.#schedule();
+      }
       const to = batchEnd(pending, from);
       this.#storeBatch(
         pending.slice(from, to).filter((each) => checkStillOpen(each)),
@@ -492,7 +507,8 @@ function checkStillOpen({ delivery, reject }: Pending): boolean {
 function batchEnd(pending: readonly Pending[], from: number): number {
   let bytes = 0;
   let end = from;
-  while (end < pending.length && bytes < OPERATION_BYTES) {
+  const last = Math.min(pending.length, from + OPERATION_OUTCOMES);
+  while (end < last && bytes < OPERATION_BYTES) {
     const { delivery, outcome } = pending[end++] as Pending;
     if (outcome.ok) {
       // Allow 12 bytes per character of the result: JSON takes up to six, and a job batch stores a
