@@ -168,3 +168,25 @@ test("a join does not take the id of a run that has begun, or that was no join",
     assert.equal((await db.workflows.get(report, id))?.state, "cancelled");
   }
 });
+
+for (const [state, isInTransaction] of [
+  ["cancelled", false],
+  ["waiting", true],
+] as const) {
+  test(`a batch is refused if its workflow join has begun and is cancelled (${isInTransaction})`, async (t) => {
+    const { db, parts } = await openWithWorkers(t);
+    db.workflows.work(report);
+    await db.jobs.batch("b", [], { then: report.call("old") });
+    await db.clock.advance(10);
+    // While the join can still end, a second start is a harmless duplicate.
+    await db.jobs.batch("b", [part.call("duplicate")], { then: report.call("old") });
+    if (!isInTransaction) await db.workflows.cancel(report, "b");
+    const restart = db.transact(async (tx) => {
+      if (isInTransaction) await tx.workflows.cancel(report, "b");
+      await tx.jobs.batch("b", [part.call("new")], { then: report.call("new") });
+    });
+    await assert.rejects(restart, { code: "ALREADY_EXISTS", message: /cancelled after it had/ });
+    await db.clock.advance(10);
+    assert.deepEqual([(await db.workflows.get(report, "b"))?.state, parts], [state, []]);
+  });
+}

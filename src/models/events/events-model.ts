@@ -371,6 +371,7 @@ export class EventsModel implements DerivedState {
       isMeta,
       isOnlyShard,
       isRunStored,
+      isRunCancelled: (view, topic, id) => this.runs.isRunCancelled(view, topic, id),
       deleteCancelledJoin: (tx, topic, id) => this.runs.deleteCancelledJoin(tx, topic, id),
       runs: () => this.runs,
       republish: (tx, topic, events) => this.#publishAgain(tx, { topic }, events),

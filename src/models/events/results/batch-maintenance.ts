@@ -15,7 +15,6 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { CancelRescheduleService } from "../changes/event-changes.ts";
 import { isUnfinished } from "../changes/event-state.ts";
-import { isIdInDedupWindow } from "../dedup/known-id.ts";
 import { WORKFLOW_TOPIC_PREFIX } from "../messages/run-event-tag.ts";
 import { topicRef } from "../messages/topic-ref.ts";
 import { readJoinBatchNumber } from "../messages/waiting-join.ts";
@@ -77,6 +76,8 @@ export interface BatchMaintenanceDependencies extends LinkRecheckDependencies {
   readonly isMeta: () => boolean;
   /** Unlike the state `dead` of a result, this is false after a purge. */
   isDeadLetter(view: ReadView, topic: Topic, id: string): boolean;
+  /** This includes a run that is still undoing its steps. */
+  isRunCancelled(view: ReadView, topic: Topic, id: string): boolean;
 }
 
 export class BatchMaintenanceRunner implements AlarmTarget {
@@ -274,11 +275,12 @@ export class BatchMaintenanceRunner implements AlarmTarget {
   /**
    * Returns whether a new batch with this one's id is a duplicate, or undefined if the join's topic
    * may be on another shard. Throws ALREADY_EXISTS if only a dead letter is left of the join: its id
-   * has expired, but a redrive would read the children of the batch with this id.
+   * has expired, but a redrive would read the children of the batch with this id. Also throws if the
+   * join is a cancelled run that keeps its id, because no join of the batch would ever end.
    */
   isJoinKnownHere(view: ReadView, batch: BatchJoin): boolean | undefined {
     const { namespaceId, id, join } = batch;
-    const { catalog, changes, stateOf, isDeadLetter, isMeta } = this.#deps;
+    const { catalog, changes, stateOf, isDeadLetter, isMeta, isRunCancelled } = this.#deps;
     const topic = catalog.find(topicRef(namespaceId, join.topic));
     if (topic === undefined) return isMeta() ? false : undefined;
     // A topic that has had a join cannot be divided, so this one was created after its deletion.
@@ -288,32 +290,16 @@ export class BatchMaintenanceRunner implements AlarmTarget {
       const state = `its join was cancelled, and another event has the id ${join.topic}/${join.id}`;
       throw batchIdInUseError(id, state);
     }
+    if (isRunCancelled(view, topic, join.id) && this.#isJoinKnown(view, topic, join.id)) {
+      const state = `its join ${join.topic}/${join.id} was cancelled after it had begun`;
+      throw batchIdInUseError(id, `${state}. Use a new id`);
+    }
     if (changes.isKnown(topic.ref, Buffer.from(join.id), view)) return true;
     const state = stateOf(view, { topic, id: join.id, identity: undefined });
     if (state !== "dead") return state !== undefined;
     if (!isDeadLetter(view, topic, join.id)) return false;
     const reason = `its join ${join.topic}/${join.id} is a dead letter. Purge that, or use a new id`;
     throw batchIdInUseError(id, reason);
-  }
-
-  /**
-   * Returns whether isJoinKnownHere() stays true after a cancel of the join, because an event with its
-   * id has finished. That includes a run that has begun, which acknowledges its first event.
-   * Another event that has taken the id does not count, because isJoinKnownHere() then throws.
-   */
-  outlivesCancel(view: ReadView, topic: Topic, batch: BatchJoin): boolean {
-    const { changes, stateOf, clock } = this.#deps;
-    const { id } = batch.join;
-    return changes.locationsOf(topic, id, view).some((location) => {
-      const stored = findStoredEvent(view, location.partition, location.offset);
-      if (stored === undefined || isOtherThanJoin(stored, topic, batch)) return false;
-      const identity = [location.partition.number, location.offset, stored.createdAt] as const;
-      const state = stateOf(view, { topic, id, identity });
-      if (state !== undefined && isUnfinished(state)) return false;
-      return (
-        state === "acknowledged" || isIdInDedupWindow(view, { ...location, stored }, clock.now())
-      );
-    });
   }
 
   #hasOtherEventTakenJoinId(

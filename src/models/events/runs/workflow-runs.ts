@@ -335,6 +335,12 @@ export class WorkflowRuns {
     });
   }
 
+  isRunCancelled(view: ReadView, topic: Topic, id: string): boolean {
+    if (topic.jobs.hasRunRows !== true || !isWorkflowTopic(topic)) return false;
+    const row = readJsonRow<RunRow>(view, runRowKey(topic.id, id));
+    return (row?.stop ?? row)?.state === "cancelled";
+  }
+
   /** Whether the run has stopped and is undoing its steps. A cancel of its event cannot end it. */
   isUndoing(view: ReadView, topic: Topic, id: string): boolean {
     if (topic.jobs.hasRunRows !== true || !isWorkflowTopic(topic)) return false;

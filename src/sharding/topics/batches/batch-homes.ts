@@ -59,8 +59,7 @@ interface WantedBatch extends BatchName {
 
 interface JoinState {
   readonly meta: EventTags;
-  /** Whether cancelling the join frees its batch's id. */
-  readonly isFreedByCancel: boolean;
+  readonly isUnfinished: boolean;
 }
 
 export interface ReplaceableBatch extends JoinState {
@@ -291,8 +290,7 @@ export class BatchHomes implements BatchSource {
     const { bytes, start, end, createdAt } = must(findStoredEvent(shard.tip, partition, offset));
     const stored = { partition: partition.number, offset, createdAt };
     const { meta } = decodeEvent({ ...stored, bytes: bytes.subarray(start, end) });
-    const isKept = model.results.batches.maintenance.outlivesCancel(shard.tip, topic, batch);
-    return { meta, isFreedByCancel: isUnfinished(found.value.state) && !isKept };
+    return { meta, isUnfinished: isUnfinished(found.value.state) };
   }
 
   async #isJoinKnownHere(batch: BatchJoin): Promise<boolean> {

@@ -218,7 +218,7 @@ for (const shard of [undefined, 0, 1]) {
 }
 
 for (const how of ["cancelRun", "a cancel of its event"]) {
-  test(`a batch is a duplicate after ${how} if its workflow join has begun`, async (t) => {
+  test(`a batch is refused after ${how} if its workflow join has begun`, async (t) => {
     const { world, finish, stateOf } = await startApart(t);
     const run = { topic: "workflow.join", id: "j" };
     await world.create(run.topic, 2);
@@ -236,17 +236,26 @@ for (const how of ["cancelRun", "a cancel of its event"]) {
     const [taken] = await world.done(world.events.takeEncoded(request).taken);
     const claim = { ...run, deliveryId: must(taken).deliveryId, hasNoDocument: true };
     await world.done(world.events.claimRun(claim));
-    const restarting = world.transact(async (events) => {
+    const cancel = async (events: RemoteTransactionEvents) => {
       if (how !== "cancelRun") await events.cancel({ topic: run.topic, ids: [run.id] });
       else await events.changeRun({ operation: "cancelRun", request: { ...run, undo: true } });
-      await events.startBatch(batchWith("second"));
-    });
-    await world.done(restarting);
-    const state = (await world.done(world.events.getRun(run)))?.state;
-    assert.deepEqual(
-      [state, await childrenOfBatch(world), await stateOf("child", "second")],
-      ["cancelled", ["first"], undefined],
-    );
+    };
+    for (const state of ["running", "cancelled"]) {
+      if (state === "cancelled") await world.done(world.transact(cancel));
+      const restarting = world.transact(async (events) => {
+        if (state === "running") await cancel(events);
+        await events.startBatch(batchWith("second"));
+      });
+      await assert.rejects(world.done(restarting), {
+        code: "ALREADY_EXISTS",
+        message: /cancelled after it had begun/,
+      });
+      const stored = await world.done(world.events.getRun(run));
+      assert.deepEqual(
+        [stored?.state, await childrenOfBatch(world), await stateOf("child", "second")],
+        [state, ["first"], undefined],
+      );
+    }
   });
 }
 

@@ -103,7 +103,7 @@ export class TransactionBatches {
     return [...parts, others.slice(from)].flat();
   }
 
-  /** Returns whether one of the batches was started or replaced, or its join has begun or ended, since insertInto(). */
+  /** Returns whether one of the batches was started or replaced, or its join has ended, since insertInto(). */
   async wereChangedMeanwhile(): Promise<boolean> {
     for (const started of this.#started) {
       if (started.free !== undefined) {
@@ -112,10 +112,7 @@ export class TransactionBatches {
       }
       if (started.found === undefined) continue;
       const [before, now] = [started.found.stored, await this.#findStored(started)];
-      if (
-        before?.batch.number !== now?.batch.number ||
-        before?.isFreedByCancel !== now?.isFreedByCancel
-      )
+      if (before?.batch.number !== now?.batch.number || before?.isUnfinished !== now?.isUnfinished)
         return true;
     }
     return false;
@@ -158,7 +155,7 @@ export class TransactionBatches {
     const before = others.slice(0, position);
     if (before.length > 0) started.found = { stored: await this.#findStored(started) };
     const stored = started.found?.stored;
-    if (stored?.isFreedByCancel === true) {
+    if (stored?.isUnfinished === true) {
       const join = { ...stored.batch.join, meta: stored.meta };
       if (isCancelledBy(before, namespaceId, join)) return this.#replace(started, stored.batch);
     }
