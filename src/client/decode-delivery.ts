@@ -8,6 +8,7 @@
 import { ProtobufReader } from "../base/protobuf.ts";
 import type { StoredEvent } from "../engine/events/events-api.ts";
 import { decodeEvent } from "../models/events/messages/stored-event.ts";
+import { BATCH_NUMBER } from "../models/events/messages/waiting-join.ts";
 
 const eventTag = (1 << 3) | 2;
 const deliveryIdTag = (2 << 3) | 2;
@@ -19,9 +20,15 @@ const lastAttemptTag = 8 << 3;
 const createdTag = 6 << 3;
 const offsetTag = 7 << 3;
 const partitionTag = 8 << 3;
+const batchNumberTag = BATCH_NUMBER << 3;
+
+interface DeliveredEvent extends StoredEvent {
+  /** See InProgressDelivery. */
+  readonly batchNumber?: number;
+}
 
 export interface SingleEventDelivery {
-  readonly event: StoredEvent;
+  readonly event: DeliveredEvent;
   readonly deliveryId: string;
   readonly attempt: number;
   readonly ackTimeoutMs: number;
@@ -81,16 +88,19 @@ export function decodeSingleDelivery(
 }
 
 /** Decodes an event, including the creation time, offset and partition that the server appended. */
-function decodeDelivered(bytes: Uint8Array): StoredEvent {
+function decodeDelivered(bytes: Uint8Array): DeliveredEvent {
   const reader = new ProtobufReader(bytes);
   let createdAt = 0;
   let offset = 0;
   let partition = 0;
+  let batchNumber: number | undefined;
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === createdTag) createdAt = reader.varint();
     else if (tag === offsetTag) offset = reader.varint();
     else if (tag === partitionTag) partition = reader.varint();
+    else if (tag === batchNumberTag) batchNumber = reader.varint();
     else reader.skip(tag);
   }
-  return decodeEvent({ bytes, createdAt, offset, partition });
+  const event = decodeEvent({ bytes, createdAt, offset, partition });
+  return batchNumber === undefined ? event : { ...event, batchNumber };
 }

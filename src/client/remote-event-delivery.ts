@@ -62,6 +62,7 @@ export class RemoteEventDelivery implements InProgressDelivery {
   readonly #deps: RemoteDeliveryDependencies;
   readonly #receivedAt: number;
   readonly #isLastAttempt: boolean;
+  readonly #batchNumber: number | undefined;
   #isAnswered = false;
   /**
    * The position after this event, from which a subscription without a group can resume. Empty if
@@ -94,8 +95,13 @@ export class RemoteEventDelivery implements InProgressDelivery {
     this.ackTimeoutMs = delivery.ackTimeoutMs;
     this.resumeId = delivery.resumeId;
     this.#isLastAttempt = delivery.isLastAttempt === true;
+    this.#batchNumber = event.batchNumber;
     this.#deps = deps;
     this.#receivedAt = deps.receivedAt;
+  }
+
+  get batchNumber(): number | undefined {
+    return this.#batchNumber;
   }
 
   get isAnswered(): boolean {

@@ -2,8 +2,10 @@
  * The `run` argument of a job handler. Its members are lazy, because every job creates an instance.
  */
 import { isCronosError } from "../base/errors.ts";
+import { firstChildrenPageOf } from "../engine/events/batch-queries.ts";
 import type { EventDelivery } from "../engine/events/events-api.ts";
 import type { Page } from "../engine/events/page.ts";
+import type { InProgressDelivery } from "../engine/events/pull-subscription.ts";
 import type { ChildResult, Json, Run } from "../engine/library/jobs-api.ts";
 import { parseRetryPolicy, RETRY_TAG } from "../models/events/messages/retry-policy.ts";
 import type { BatchChild } from "../models/events/results/batch-rows.ts";
@@ -79,15 +81,20 @@ export class JobRunContext implements Run {
     }
   }
 
+  get #batchNumber(): number | undefined {
+    const event: EventDelivery & Pick<InProgressDelivery, "batchNumber"> = this.event;
+    return event.batchNumber;
+  }
+
   async *#children(): AsyncGenerator<ChildResult> {
     const id = this.event.meta[JOIN_JOB_BATCH_ID_TAG];
     if (id === undefined) return;
-    let after: string | undefined;
+    // The id of a cancelled join's batch may belong to a new batch before the signal is aborted.
+    let after = firstChildrenPageOf(this.#batchNumber);
     do {
       const query = { id, after, limit: CHILDREN_PER_PAGE };
       const read = () => this.#store.data().events.listBatchChildren(query);
       const page: Page<BatchChild> = await retryUntilAvailable(this.#store, read, this.event);
-      // The id of a cancelled join's batch may belong to a new batch by now.
       this.signal.throwIfAborted();
       for (const child of page.items) {
         if (child.state === "cancelled") yield { ...child, error: "Job was cancelled" };

@@ -12,6 +12,7 @@ import type { BatchChild, BatchRow } from "../../models/events/results/batch-row
 import {
   batchTablesOf,
   findBatch,
+  isSharedBatch,
   readBatchChildren,
   readBatchesBefore,
 } from "../../models/events/results/batch-rows.ts";
@@ -67,6 +68,14 @@ function infoOf({ total, done, dead, cancelled, join }: BatchRow): BatchInfo {
   return { total, done, dead, cancelled, join: { topic: join.topic, id: join.id } };
 }
 
+/**
+ * Returns the token of a first page that only the batch with this number accepts. Release 0.2.0 would
+ * refuse such a token, and may still serve a batch of the shared table.
+ */
+export function firstChildrenPageOf(number: number | undefined): string | undefined {
+  return number === undefined || isSharedBatch({ number }) ? undefined : `${number}:0`;
+}
+
 export function readBatchChildrenPage(
   view: BatchReadContext,
   query: BatchChildrenQuery,
@@ -74,15 +83,18 @@ export function readBatchChildrenPage(
   const { id, after = "0" } = query;
   const batch = visibleBatch(view, id);
   if (batch === undefined) throw unknownBatchError(id);
-  if (!/^\d{1,9}$/.test(after)) throwInvalidPageToken(after);
+  const [, prefix = "", from] =
+    /^(\d{1,15}:)?(\d{1,9})$/.exec(after) ?? throwInvalidPageToken(after);
+  if (prefix !== "" && prefix !== `${batch.number}:`)
+    throw new CronosError("NOT_FOUND", `Batch ${id} was replaced by a later one with its id`);
   const limit = resolvePageLimit(query.limit);
   const byteBudget = new PageByteBudget();
   const items: BatchChild[] = [];
-  for (const child of readBatchChildren(view.rows, batch, Number(after))) {
+  for (const child of readBatchChildren(view.rows, batch, Number(from))) {
     checkChildVisible(id, child, view.isVisible);
     const bytes = CHILD_BYTES + Buffer.byteLength(Object.values(child).join(""));
     if (items.length === limit || !byteBudget.take(bytes)) {
-      return { items, next: String(Number(after) + items.length) };
+      return { items, next: `${prefix}${Number(from) + items.length}` };
     }
     items.push(child);
   }

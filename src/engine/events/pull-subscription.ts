@@ -8,6 +8,8 @@ import type { EventDelivery, Subscription } from "./events-api.ts";
 export interface InProgressDelivery extends EventDelivery {
   /** True once the handler has acknowledged, rejected or postponed the event. */
   readonly isAnswered: boolean;
+  /** For the join of a batch, the number that distinguishes the batch from later ones with its id. */
+  readonly batchNumber?: number | undefined;
   /** Keeps the delivery from timing out until the returned function is called. */
   hold(): () => void;
   /** Aborts the event's `signal`. */

@@ -12,6 +12,7 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Delivery, GroupMember, Subscriber } from "../../models/events/groups/group.ts";
 import type { DeliveryOutcome } from "../../models/events/deliveries/delivery-outcome-writer.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
+import { readJoinBatchNumber } from "../../models/events/messages/waiting-join.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { CallGate } from "../common/call-gate.ts";
 import type { PullSubscription, InProgressDelivery } from "./pull-subscription.ts";
@@ -317,6 +318,11 @@ class LocalEventDelivery implements InProgressDelivery {
 
   get deliveryId(): string {
     return this.#delivery.deliveryId;
+  }
+
+  get batchNumber(): number | undefined {
+    const { bytes } = must(this.#delivery.events[0]);
+    return readJoinBatchNumber(bytes, 0, bytes.length);
   }
 
   get isAnswered(): boolean {

@@ -18,7 +18,7 @@ import { INDEFINITE_DUE_TIME, readScheduleTime } from "./schedule-time.ts";
 /** The tag with the batch's id. A join from events.startBatch() has it only if the caller sets it. */
 export const JOIN_JOB_BATCH_ID_TAG = "cronos.batch";
 const IS_JOIN = 102;
-const BATCH_NUMBER = 103;
+export const BATCH_NUMBER = 103;
 
 const tagName = Buffer.from(JOIN_JOB_BATCH_ID_TAG);
 const runTagName = Buffer.from(RUN_EVENT_TAG);
