@@ -243,6 +243,7 @@ export class EventsModel implements DerivedState {
     });
     this.dispatcher = new DeliveryDispatcher({
       unanswered: this.#unanswered,
+      whenSuccessorsChecked: (topic) => this.#successors.whenChecked(topic),
       shard,
       clock,
       alarm: this.#alarm,
@@ -263,7 +264,13 @@ export class EventsModel implements DerivedState {
       handOver: (...args) => this.results.handOver(...args),
     });
     const results = (this.results = this.#openResults(options));
-    this.#outcomeWriter = new DeliveryOutcomeWriter({ ...options, ...parts, history, results });
+    this.#outcomeWriter = new DeliveryOutcomeWriter({
+      ...options,
+      ...parts,
+      history,
+      results,
+      onFailedInTransaction: (delivery) => this.#successors.failedInTransaction(delivery),
+    });
     this.leases = new LeaseStore(parts);
     this.inWork = new CrashMarkerFile(options);
     this.responses = new DeliveryResponseHandler({

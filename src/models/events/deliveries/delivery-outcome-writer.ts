@@ -123,6 +123,7 @@ export class DeliveryOutcomeWriter {
   readonly #history: EventHistory;
   readonly #results: EventResultStore;
   readonly #random: Random;
+  readonly #onFailedInTransaction: (delivery: Delivery) => void;
   #pending: Pending[] = [];
   /** The outcomes that wait for a sliced commit. */
   readonly #deferred: Pending[] = [];
@@ -137,7 +138,8 @@ export class DeliveryOutcomeWriter {
     readonly history: EventHistory;
     readonly results: EventResultStore;
     readonly random: Random;
-    /** Called after outcomes were stored, which may have advanced group positions. */
+    /** Called when a delivery's retry is stored, while the delivery is still open. */
+    readonly onFailedInTransaction: (delivery: Delivery) => void;
   }) {
     this.#shard = options.shard;
     this.#clock = options.clock;
@@ -147,6 +149,7 @@ export class DeliveryOutcomeWriter {
     this.#history = options.history;
     this.#results = options.results;
     this.#random = options.random;
+    this.#onFailedInTransaction = options.onFailedInTransaction;
   }
 
   /**
@@ -242,6 +245,7 @@ export class DeliveryOutcomeWriter {
       delivery.spans = delivery.spans.map(({ at, span }) => ({ at, span: { ...span } }));
       for (const at of touched) at.advance();
       this.#dispatcher.extend(delivery, Number.POSITIVE_INFINITY);
+      if (!outcome.ok) this.#onFailedInTransaction(delivery);
     });
     tx.onDurable(() => {
       this.#dispatcher.drop(delivery);

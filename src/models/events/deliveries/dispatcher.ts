@@ -86,6 +86,7 @@ export class DeliveryDispatcher {
     readonly capabilities: ClusterCapabilities;
     readonly timeouts: Alarm;
     readonly unanswered: CleanupQueue;
+    readonly whenSuccessorsChecked: (topic: Topic) => Promise<void> | undefined;
     readonly listener: DispatchListener;
     readonly open: OpenDeliveryRegistry;
   }) {

@@ -60,6 +60,8 @@ export interface DeliveryPumpDependencies {
   /** The wall-clock alarm that wakes a group when a retry is due. */
   readonly alarm: Alarm;
   readonly capabilities: ClusterCapabilities;
+  /** See WaitingReplacementTracker.whenChecked(). */
+  readonly whenSuccessorsChecked: (topic: Topic) => Promise<void> | undefined;
 }
 
 export class DeliveryPump {
@@ -67,19 +69,21 @@ export class DeliveryPump {
   readonly #clock: Clock;
   readonly #alarm: Alarm;
   readonly #capabilities: ClusterCapabilities;
+  readonly #whenSuccessorsChecked: (topic: Topic) => Promise<void> | undefined;
   readonly #deliveries: DispatcherForPump;
   readonly #balancer: DeliveryBalancer;
   readonly #turns: PumpTurns;
   #closed = false;
 
   constructor(
-    { shard, clock, alarm, capabilities }: DeliveryPumpDependencies,
+    { shard, clock, alarm, capabilities, whenSuccessorsChecked }: DeliveryPumpDependencies,
     deliveries: DispatcherForPump,
   ) {
     this.#shard = shard;
     this.#clock = clock;
     this.#alarm = alarm;
     this.#capabilities = capabilities;
+    this.#whenSuccessorsChecked = whenSuccessorsChecked;
     this.#deliveries = deliveries;
     this.#balancer = new DeliveryBalancer(clock, deliveries);
     this.#turns = new PumpTurns(clock);
@@ -99,11 +103,12 @@ export class DeliveryPump {
   }
 
   /** Schedules the next run as upkeep. A run that is already scheduled is then skipped. */
-  #continueInSlice(group: Group): void {
+  #continueInSlice(group: Group, after?: Promise<void>): void {
     group.isPumpUnfinished = true;
     if (group.pumpPause !== undefined) return;
     group.pumpScheduled = true;
-    group.pumpPause = nextUpkeepSlice(this.#clock, "queueing events by key").then(() => {
+    const nextSlice = () => nextUpkeepSlice(this.#clock, "queueing events by key");
+    group.pumpPause = (after?.then(nextSlice) ?? nextSlice()).then(() => {
       group.pumpPause = undefined;
       this.#runScheduled(group);
     });
@@ -129,6 +134,8 @@ export class DeliveryPump {
   #run(group: Group): void {
     if (areDeliveriesPaused(group) || group.heldBack.length > 0 || group.isWriteFailing) return;
     if (group.topic.isHeld || this.#deliveries.isStopped?.(group.topic)) return;
+    const checked = this.#whenSuccessorsChecked(group.topic);
+    if (checked !== undefined) return this.#continueInSlice(group, checked);
     if (!this.#shard.isCurrent) return this.#retryLater(group);
     const now = this.#clock.now();
     const mayOvertake = allowsPriorityOvertaking(group);

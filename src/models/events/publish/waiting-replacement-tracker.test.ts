@@ -7,6 +7,8 @@ import {
   openLibrary,
   ignoreFailures,
 } from "../../../../test/support/library-database.ts";
+import { must } from "../../../base/assert.ts";
+import { decodeEvent } from "../messages/stored-event.ts";
 
 const safely = { replace: "unless-running" } as const;
 const edit = (payload: string) => ({ topic: "t", id: "a", in: 10, payload });
@@ -64,4 +66,43 @@ test("a successor whose first publish was undone does not replace itself", async
   await db.events.publish(edit("two"), safely);
   await db.clock.advance(dayMs);
   assert.deepEqual(runs, ["one", "two"]);
+});
+
+for (const backoffMs of [0, 1000]) {
+  for (const how of ["throws", "fails in a transaction", "has just got it"]) {
+    test(`a successor replaces a retry after ${backoffMs} ms of a handler that ${how}`, async (t) => {
+      const db = await openLibrary(t);
+      await db.events.setFailurePolicy("t", { retry: { backoffMs } });
+      const runs: string[] = [];
+      const ids = Array.from({ length: 150 }, (_, n) => `${n}`);
+      const all = (payload: string) => ids.map((id) => ({ topic: "t", id, payload }));
+      db.events.work({ topic: "t", concurrency: 200, ...ignoreFailures }, async (event) => {
+        runs.push(`${event.payload} ${event.attempt}`);
+        if (String(event.payload) === "two" || event.attempt > 1) return;
+        await busyFor(db, 1000);
+        if (how === "has just got it")
+          void db.events.publish({ topic: "t", id: event.id, payload: "two" }, safely);
+        if (how !== "fails in a transaction") throw new Error("No");
+        await db.transact((tx) => tx.events.nack(event, "No"));
+      });
+      await db.events.publishBatch(all("one"));
+      await db.clock.advance(100);
+      if (how !== "has just got it") await db.events.publishBatch(all("two"), safely);
+      await db.clock.advance(10_000);
+      assert.deepEqual([new Set(runs), runs.length], [new Set(["one 1", "two 1"]), 300]);
+    });
+  }
+}
+
+test("a poll that does not wait gets the successor of an attempt that has just failed", async (t) => {
+  const fixture = await EngineFixture.start(t);
+  const { events } = fixture.engine;
+  const take = () => events.takeEncoded({ topic: "t", group: "g", count: 1, waitMs: 0 }).taken;
+  await events.publish({ topic: "t", id: "a", payload: "one" });
+  const [first] = await take();
+  await events.publish({ topic: "t", id: "a", payload: "two" }, safely);
+  await fixture.advance(10);
+  void events.settleEncoded(must(first).deliveryId, { ok: false, error: "No", delayMs: 0 });
+  const [next] = await take();
+  assert.equal(String(Buffer.from(decodeEvent(must(next?.events[0])).payload)), "two");
 });

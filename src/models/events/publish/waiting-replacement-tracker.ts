@@ -3,10 +3,14 @@
  * earlier event with the same id. When that delivery ends, the successor gets its real due time. If
  * the predecessor is still unfinished then, because its attempt failed, the successor replaces it.
  *
+ * That happens in a later tick, and a retry may be due at once. So the topic delivers nothing between
+ * the end of such an attempt and its check.
+ *
  * All of this state can be derived from rows, so load() resumes after a restart, a rollback or a
  * move.
  */
 import { must } from "../../../base/assert.ts";
+import { getOrCreate } from "../../../base/maps.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { nextUpkeepSlice } from "../../../ports/scheduler.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -16,6 +20,7 @@ import type { CancelRescheduleService } from "../changes/event-changes.ts";
 import { SameIdStateReader } from "../changes/same-id-states.ts";
 import type { EventLocation } from "../dedup/find-event.ts";
 import type { Delivery } from "../groups/group.ts";
+import { eventIdOf } from "../messages/stored-event.ts";
 import type { Alarm, AlarmTarget } from "../timing/alarm.ts";
 import type { TopicCatalog } from "../topics/catalog.ts";
 import { dueSpanKey, decodeDueSpan } from "../topics/due-index.ts";
@@ -40,10 +45,19 @@ export interface ReplacementTrackerDependencies {
   handOver(tx: Transaction, successors: readonly EventLocation[], cancel: () => void): void;
 }
 
+/** The unchecked ids of a topic whose predecessors may be waiting for another delivery. */
+interface UrgentChecks {
+  readonly ids: Set<string>;
+  readonly waiters: (() => void)[];
+}
+
 export class WaitingReplacementTracker implements AlarmTarget {
   readonly #deps: ReplacementTrackerDependencies;
   readonly #waitingFor = new Map<Delivery, Set<string>>();
   readonly #unchecked = new Map<Topic, Set<string>>();
+  readonly #urgent = new Map<Topic, UrgentChecks>();
+  /** The failed deliveries that stay open until their transaction is durable. */
+  readonly #failing = new Set<Delivery>();
 
   constructor(deps: ReplacementTrackerDependencies) {
     this.#deps = deps;
@@ -60,7 +74,7 @@ export class WaitingReplacementTracker implements AlarmTarget {
         const { offset, count } = decodeDueSpan(row);
         for (let at = offset; at < offset + count; at++) {
           const { bytes, idStart, idEnd } = must(findStoredEvent(view, partition, at));
-          this.check(topic, bytes.toString("utf8", idStart, idEnd));
+          this.#checkUrgently(topic, bytes.toString("utf8", idStart, idEnd));
         }
       }
     }
@@ -76,10 +90,43 @@ export class WaitingReplacementTracker implements AlarmTarget {
     this.#unchecked.set(topic, (this.#unchecked.get(topic) ?? new Set<string>()).add(id));
   }
 
+  #checkUrgently(topic: Topic, id: string): void {
+    this.check(topic, id);
+    getOrCreate(this.#urgent, topic, () => ({ ids: new Set<string>(), waiters: [] })).ids.add(id);
+  }
+
+  /**
+   * Returns a promise if the topic might deliver an event that its successor is about to replace.
+   * The caller must ask again when it resolves.
+   */
+  whenChecked(topic: Topic): Promise<void> | undefined {
+    const urgent = this.#urgent.get(topic);
+    if (urgent !== undefined) return new Promise((resolve) => urgent.waiters.push(resolve));
+    for (const { group, isSettledInTransaction } of this.#failing)
+      if (group.topic === topic && isSettledInTransaction)
+        return this.#deps.shard.tipDurable().catch(() => {});
+    return undefined;
+  }
+
+  failedInTransaction(delivery: Delivery): void {
+    if (this.#successorIdsOf(delivery).length > 0) this.#failing.add(delivery);
+  }
+
   deliveryEnded(delivery: Delivery): void {
-    if (this.#waitingFor.size === 0) return;
-    for (const id of this.#waitingFor.get(delivery) ?? []) this.check(delivery.group.topic, id);
+    this.#failing.delete(delivery);
+    if (this.#waitingFor.size === 0 && this.#unchecked.size === 0) return;
+    const { topic } = delivery.group;
+    if (!delivery.isAcknowledged)
+      for (const id of this.#successorIdsOf(delivery)) this.#checkUrgently(topic, id);
+    else for (const id of this.#waitingFor.get(delivery) ?? []) this.check(topic, id);
     this.#waitingFor.delete(delivery);
+  }
+
+  /** This includes successors that are too new to have found the delivery that they wait for. */
+  #successorIdsOf(delivery: Delivery): string[] {
+    const unchecked = this.#unchecked.get(delivery.group.topic);
+    const ids = unchecked ? delivery.events.map(({ bytes }) => eventIdOf(bytes)) : [];
+    return [...(this.#waitingFor.get(delivery) ?? []), ...ids.filter((id) => unchecked?.has(id))];
   }
 
   wake(): void {
@@ -97,10 +144,21 @@ export class WaitingReplacementTracker implements AlarmTarget {
         for (const id of ids) this.check(topic, id);
         hasFailed = true;
       }
+      // After a failure, a repeated attempt is better than a topic that stands still.
+      this.#endUrgency(topic, ids);
     }
     if (hasFailed) alarm.setAfter(this, WRITE_AGAIN_MS);
     else if (this.#unchecked.size > 0)
       void nextUpkeepSlice(clock, "Release of replacements").then(() => alarm.setAfter(this, 0));
+  }
+
+  #endUrgency(topic: Topic, ids: readonly string[]): void {
+    const urgent = this.#urgent.get(topic);
+    if (urgent === undefined) return;
+    for (const id of ids) urgent.ids.delete(id);
+    if (urgent.ids.size > 0) return;
+    this.#urgent.delete(topic);
+    for (const resolve of urgent.waiters) resolve();
   }
 
   /** Removes the next ids from the queue. Topics take turns, so that a large one delays no other. */
