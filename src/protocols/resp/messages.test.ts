@@ -87,3 +87,26 @@ test("a transaction holds messages of 64 MiB at most", async (t) => {
   assert.match(await a.line(), /^-ERR Transaction must publish at most 67108864 bytes/);
   await a.check("ROLLBACK", ok);
 });
+
+for (const [last, reply] of [
+  ["QUIT", ok],
+  ["RESET", "+RESET\r\n"],
+  ["UNSUBSCRIBE", ">3\r\n$11\r\nunsubscribe\r\n$3\r\nown\r\n:0\r\n"],
+] as const) {
+  test(`a subscriber gets its own delayed message before a pipelined ${last}`, async (t) => {
+    const { a } = await listening(t);
+    a.ask("HELLO 3", "SUBSCRIBE own");
+    await a.match(/own\r\n:1\r\n$/);
+    a.ask("SET k 1", "PUBLISH own x", last);
+    const text = await a.match(/:1\r\n[^]*(OK|RESET|:0)\r\n$/);
+    assert.equal(text, `${ok}:1\r\n>3\r\n$7\r\nmessage\r\n$3\r\nown\r\n$1\r\nx\r\n${reply}`);
+  });
+}
+
+test("a client does not get the delayed message that it has sent before SUBSCRIBE", async (t) => {
+  const { a } = await listening(t);
+  a.ask("SET k 1", "PUBLISH own x", "SUBSCRIBE own");
+  const replies = await a.match(/:1\r\n/);
+  a.ask("PING");
+  assert.doesNotMatch(replies + (await a.match(/pong\r\n\$0\r\n\r\n$/)), /message/);
+});

@@ -42,6 +42,22 @@ export function publishOrDeferMessage(
   return server.engine.pubsub.receiverCount(message.kind, message.channel);
 }
 
+/**
+ * Waits until the client's delayed messages, and the notifications of its writes, are sent. A command
+ * that changes its subscriptions would otherwise overtake them. The router waits for other shards.
+ */
+export function waitForOwnMessages({
+  session: { awaited },
+}: RespClient): Promise<void> | undefined {
+  // The replies of lost writes report the error.
+  return awaited?.state === "pending" ? awaited.settled.catch(() => {}) : undefined;
+}
+
+/** Works like waitForOwnMessages() for a command that ends all subscriptions. */
+export function waitIfSubscribed(client: RespClient): Promise<void> | undefined {
+  return client.subscriptions.isEmpty ? undefined : waitForOwnMessages(client);
+}
+
 export function sendPubSubMessageNow(
   { connection, server }: RespClient,
   message: OutgoingPubSubMessage,

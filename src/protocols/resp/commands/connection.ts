@@ -7,6 +7,7 @@ import { enforceUserConnectionLimit } from "../enforce-limits.ts";
 import { formatClientInfo } from "../client-line.ts";
 import type { RespClient } from "../command.ts";
 import { parseDatabaseIndexAt } from "../database-arguments.ts";
+import { waitIfSubscribed } from "../messages.ts";
 import { arityError, ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { redisVersion } from "../versions.ts";
@@ -55,6 +56,7 @@ export const connectionCommands = defineCommands(
       flags: ["noscript", "loading", "stale", "fast", "no-auth", "when-subscribed"],
       since: "1.0.0",
       summary: "Closes the connection",
+      prepare: waitIfSubscribed,
       run: (client, _args, reply) => {
         reply.ok();
         client.connection.closeAfterReplies();
@@ -66,6 +68,7 @@ export const connectionCommands = defineCommands(
       flags: ["noscript", "loading", "stale", "fast", "no-auth", "when-subscribed"],
       since: "6.2.0",
       summary: "Resets the connection to its initial state",
+      prepare: waitIfSubscribed,
       run: (client, _args, reply) => {
         client.reset();
         setVersion(client, reply, 2);

@@ -2,7 +2,7 @@
 import { forEachInSteps } from "../../../base/steps.ts";
 import type { SubscriptionKind } from "../../../engine/keys/pubsub.ts";
 import type { CommandHandler } from "../command.ts";
-import { publishOrDeferMessage } from "../messages.ts";
+import { publishOrDeferMessage, waitForOwnMessages } from "../messages.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { replyToArguments } from "../sliced-commands.ts";
 import type { SteppedReply } from "../sliced-commands.ts";
@@ -52,6 +52,7 @@ export const pubsubCommands = defineCommands(
       flags: subscriberFlags,
       since: "2.0.0",
       summary: "Subscribes to channels",
+      prepare: waitForOwnMessages,
       run: subscribe("channel", "subscribe"),
     },
     psubscribe: {
@@ -60,6 +61,7 @@ export const pubsubCommands = defineCommands(
       flags: subscriberFlags,
       since: "2.0.0",
       summary: "Subscribes to the channels that match patterns",
+      prepare: waitForOwnMessages,
       run: subscribe("pattern", "psubscribe"),
     },
     ssubscribe: {
@@ -69,6 +71,7 @@ export const pubsubCommands = defineCommands(
       keys: shardKeys,
       since: "7.0.0",
       summary: "Subscribes to shard channels",
+      prepare: waitForOwnMessages,
       run: subscribe("shard", "ssubscribe"),
     },
     unsubscribe: {
@@ -77,6 +80,7 @@ export const pubsubCommands = defineCommands(
       flags: subscriberFlags,
       since: "2.0.0",
       summary: "Ends subscriptions to channels, to all if none is named",
+      prepare: waitForOwnMessages,
       run: unsubscribe("channel", "unsubscribe"),
     },
     punsubscribe: {
@@ -85,6 +89,7 @@ export const pubsubCommands = defineCommands(
       flags: subscriberFlags,
       since: "2.0.0",
       summary: "Ends subscriptions to patterns, to all if none is named",
+      prepare: waitForOwnMessages,
       run: unsubscribe("pattern", "punsubscribe"),
     },
     sunsubscribe: {
@@ -94,6 +99,7 @@ export const pubsubCommands = defineCommands(
       keys: shardKeys,
       since: "7.0.0",
       summary: "Ends subscriptions to shard channels, to all if none is named",
+      prepare: waitForOwnMessages,
       run: unsubscribe("shard", "sunsubscribe"),
     },
     publish: {

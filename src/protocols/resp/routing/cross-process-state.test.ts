@@ -27,6 +27,17 @@ test("messages reach the subscribers of all processes, which are counted", async
   );
 });
 
+test("a subscriber gets its own message before QUIT, wherever it has written", async (t) => {
+  const all = await SimulatedShards.start(t, { count: 2 });
+  for (const shard of [0, 1]) {
+    const client = all.connect(1);
+    await client.pipeline("HELLO 3", "SUBSCRIBE own");
+    const replies = await client.pipeline(`SET ${all.keyOn(shard)} 1`, "PUBLISH own x", "QUIT");
+    await all.settle();
+    assert.deepEqual([replies, client.pushes], [["OK", "1", "OK"], [["message", "own", "x"]]]);
+  }
+});
+
 test("settings reach all processes, including one that restarts", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const listener = all.connect(1);
