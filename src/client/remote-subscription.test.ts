@@ -101,6 +101,18 @@ test("RemoteSubscription of a group reconnects after a server outage", async (t)
   await subscription.close();
 });
 
+test("connect() does not warn if a server takes over after a graceful shutdown", async (t) => {
+  const { events, held, restart, drain } = await remote(t);
+  const emitted = t.mock.method(process, "emitWarning", () => {});
+  const subscription = events.subscribe({ topic: "t", group: "g" });
+  await held(0);
+  await drain();
+  await restart();
+  await held(1);
+  await subscription.close();
+  assert.equal(emitted.mock.callCount(), 0);
+});
+
 test("connect() warns once when the connection is lost, and once when it is restored", async (t) => {
   const warnings: string[] = [];
   const note = ({ message }: Error): void => void warnings.push(message);

@@ -90,8 +90,8 @@ export class RemoteSubscription implements PullSubscription {
    * consumer group has ended.
    */
   #group = { hasEnded: false };
-  /** The monotonic time at which the connection was lost, or undefined while connected. */
-  #lostAt: number | undefined;
+  /** Why the connection was lost, and the monotonic time of that. Undefined while connected. */
+  #loss: { readonly cause: CronosError; readonly at: number } | undefined;
   /** Resolves when the lost connection is back, or the subscription has ended. */
   #resubscribed: Promise<void> | undefined;
   #onResubscribed: (() => void) | undefined;
@@ -304,7 +304,7 @@ export class RemoteSubscription implements PullSubscription {
       if (warning !== undefined && !this.#wasOpen) this.#deps.warn(warning.toString());
       this.#wasOpen = true;
       this.#accepted = stream;
-      this.#lostAt = undefined;
+      this.#loss = undefined;
       this.#endOutage();
       this.#deps.connection?.connected();
       this.#retries = 0;
@@ -390,7 +390,12 @@ export class RemoteSubscription implements PullSubscription {
     if (this.#stream !== stream || this.#end !== undefined) return;
     this.#stream = undefined;
     this.#fetched.clear();
-    if (!this.#canResume || !isWorthRetrying(error) || this.#hasRetryTimeExpired()) {
+    const now = this.#deps.clock.monotonic();
+    const { cause, at } = (this.#loss ??= { cause: error, at: now });
+    const elapsedMs = now - at;
+    // A group member never stops reconnecting, as its position is stored.
+    const isLate = this.#isPrivate && elapsedMs > this.#retryMs;
+    if (!this.#canResume || !isWorthRetrying(error) || isLate) {
       this.#finish({ error });
       return;
     }
@@ -398,7 +403,7 @@ export class RemoteSubscription implements PullSubscription {
       this.#group.hasEnded = true;
       this.#group = { hasEnded: false };
     }
-    this.#deps.connection?.failed(error);
+    this.#deps.connection?.failed(error, { cause, elapsedMs });
     this.#resubscribed ??= new Promise((resolve) => (this.#onResubscribed = resolve));
     const delayMs = backoffMs(backoff, this.#retries++);
     this.#retry = this.#deps.clock.after(delayMs, () => this.#connect());
@@ -417,15 +422,6 @@ export class RemoteSubscription implements PullSubscription {
   get #canResume(): boolean {
     if (!this.#isPrivate) return true;
     return this.#retryMs > 0 && (this.#resumeId !== "" || !this.#wasOpen);
-  }
-
-  /**
-   * Returns whether to stop reconnecting. A group member never stops, as its position is stored.
-   */
-  #hasRetryTimeExpired(): boolean {
-    const now = this.#deps.clock.monotonic();
-    this.#lostAt ??= now;
-    return this.#isPrivate && now - this.#lostAt > this.#retryMs;
   }
 
   #finish(end: { readonly error?: CronosError }): void {
