@@ -4,6 +4,7 @@
  */
 import { Client, Metadata } from "@grpc/grpc-js";
 import { CronosError } from "../base/errors.ts";
+import { CLIENT_PING_INTERVAL_MS, CLIENT_PING_TIMEOUT_MS } from "../base/reconnect-times.ts";
 import type { ShardLookupTarget, ShardLocations } from "../engine/parts/shard-locations.ts";
 import type { Clock } from "../ports/clock.ts";
 import { RealClock } from "../ports/real-clock.ts";
@@ -25,12 +26,6 @@ import { attemptUnaryCall } from "./unary-call.ts";
 
 /** The maximum number of bytes in flight on a stream before the server must wait. */
 const receiveWindowBytes = 8 * 1024 * 1024;
-
-/** Idle time after which a keepalive ping is sent. */
-const keepaliveMs = 20_000;
-/** The keepalive interval for a cluster, which replaces a silent leader within seconds. */
-const clusterKeepaliveMs = 5_000;
-const keepaliveTimeoutMs = 10_000;
 
 /**
  * The delay between connection attempts. It lets a worker resume about a second after a restart.
@@ -89,8 +84,8 @@ export function openClientConnection(
   const clock = new RealClock();
   const clientId = Buffer.from(new RealRandom().bytes(clientIdBytes)).toString("base64url");
   const grpcOnly = new Set<string>();
-  const everyMs = isOne ? keepaliveMs : clusterKeepaliveMs;
-  const keepalive = { everyMs, timeoutMs: keepaliveTimeoutMs };
+  const everyMs = CLIENT_PING_INTERVAL_MS[isOne ? "oneAddress" : "severalAddresses"];
+  const keepalive = { everyMs, timeoutMs: CLIENT_PING_TIMEOUT_MS };
   const open = (address: string): Client => {
     const security = secured.get(address) ?? createChannelTls(address, tls);
     const { credentials, servername, socket } = security;
@@ -98,7 +93,7 @@ export function openClientConnection(
       "grpc.max_receive_message_length": -1,
       "grpc.max_send_message_length": -1,
       "grpc.keepalive_time_ms": everyMs,
-      "grpc.keepalive_timeout_ms": keepaliveTimeoutMs,
+      "grpc.keepalive_timeout_ms": CLIENT_PING_TIMEOUT_MS,
       // With several addresses, ping idle connections too. Otherwise the first call after a
       // failover might go to the failed node.
       "grpc.keepalive_permit_without_calls": isOne ? 0 : 1,

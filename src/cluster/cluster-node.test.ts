@@ -98,6 +98,54 @@ test("ClusterNode.retire() hands over, and the node follows without leading agai
   await untilSettled(clock, first.close());
 });
 
+/** Starts a node, and returns a function for the silence that the node reports to its database. */
+async function startReportingSilence(world: World, name: string) {
+  let nodeSilentMs: (() => number | undefined) | undefined;
+  const node = await world.start(name, {
+    lead: async (log, parts) => {
+      ({ nodeSilentMs } = parts);
+      return log;
+    },
+  });
+  return { node, silentMs: () => must(nodeSilentMs)() };
+}
+
+for (const startsAt of ["before", "after"]) {
+  test(`a node that starts ${startsAt} the leader freezes reports its silence`, async () => {
+    const world = new World();
+    const own = new NodeClock(clock);
+    await world.start("a", { clock: own, lead: async (log) => log });
+    await clock.advance(2_000);
+    if (startsAt === "after") own.kill();
+    const { node, silentMs } = await startReportingSilence(world, "b");
+    await clock.advance(startsAt === "after" ? 0 : 1_000);
+    own.kill();
+    await clock.advance(5_000);
+    assert.equal(node.isServingLeader, true);
+    assert.equal(Math.round(must(silentMs()) / 1_000), 5);
+    await untilSettled(clock, node.close());
+  });
+}
+
+test("a leader reports a follower's silence until it returns, and none after a handover", async () => {
+  const world = new World();
+  const own = new NodeClock(clock);
+  const first = await world.start("a", { clock: own, lead: async (log) => log });
+  await clock.advance(2_000);
+  const { node, silentMs } = await startReportingSilence(world, "b");
+  await clock.advance(1_000);
+  await untilSettled(clock, first.transfer("b"));
+  await clock.advance(2_000);
+  assert.equal(silentMs(), undefined);
+  own.pause();
+  await clock.advance(8_000);
+  assert.equal(Math.round(must(silentMs()) / 1_000), 8);
+  own.resume();
+  await clock.advance(1_000);
+  assert.equal(silentMs(), undefined);
+  await Promise.all([first, node].map((each) => untilSettled(clock, each.close())));
+});
+
 test("a node that cannot lead leaves the lease to other nodes", async () => {
   const world = new World();
   const errors: string[] = [];

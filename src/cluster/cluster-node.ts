@@ -42,6 +42,7 @@ import { ReplicaDataManager } from "./replica-data-manager.ts";
 import { buildNodeViews } from "./node-views.ts";
 import { ReplicaConsistencyChecker } from "./replica-consistency-checker.ts";
 import { encodeRowPage } from "./row-pages.ts";
+import { SilentPeerTracker } from "./silent-peers.ts";
 
 /** The interval between heartbeats and lease renewals. The lease survives a few missed renewals. */
 const TICK_MS = 400;
@@ -50,6 +51,7 @@ const RETRY_MS = 500;
 
 export class ClusterNode {
   readonly check: ReplicaConsistencyChecker;
+  readonly silentPeers: SilentPeerTracker;
   readonly #options: ClusterNodeOptions;
   readonly #lease: LeaderLease;
   readonly #members: ClusterMembers;
@@ -91,6 +93,7 @@ export class ClusterNode {
     const databaseId = () => options.databaseIdOf?.(rows.replica.store.tip);
     this.#lease = new LeaderLease({ ...options, stream, node: name, databaseId });
     this.#members = new ClusterMembers(clock, name, timeoutMs);
+    this.silentPeers = new SilentPeerTracker(clock);
     this.#servers = new FollowerServerLifecycle(options);
     this.#disk = new DiskFullMonitor(options.disk, base);
     this.#isolationDetector = new NodeIsolationDetector(clock, this.#members, TICK_MS);
@@ -107,6 +110,7 @@ export class ClusterNode {
     this.#election = new Election({ ...shared, name, clock, node: this });
     this.#term = new LeaderTerm(options, {
       ...shared,
+      silentPeers: this.silentPeers,
       holds: this.#logRetention,
       index: () => this.index,
       isServing: () => this.isServingLeader,
@@ -352,6 +356,7 @@ export class ClusterNode {
     const { base, peers } = this.#options;
     peers.onBroadcast((bytes) => {
       const heartbeat = this.#members.receive(bytes);
+      if (heartbeat !== undefined) this.silentPeers.recordHeartbeat(heartbeat.node);
       // When another node announces its takeover, read the lease at once. The lease determines
       // where clients are forwarded, so they would otherwise wait for the next periodic poll.
       const isNewLeader = heartbeat?.role === "taking over" && heartbeat.node !== this.lastLeader;
@@ -470,6 +475,8 @@ export class ClusterNode {
     // Do not await this call. The lease is short, and a lost response must not delay the next
     // renewal.
     void this.#guard(() => this.#election.maintainLease());
+    const holder = this.#lease.claim.node;
+    if (holder !== "" && holder !== this.#options.name) this.silentPeers.expect(holder);
     this.#reportPause();
     this.#checkIsolation();
     await this.#guard(async () => {

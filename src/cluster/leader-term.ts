@@ -16,6 +16,7 @@ import type { ClusterMembers } from "./members.ts";
 import type { ClusterNodeOptions, LeaderServices } from "./node-options.ts";
 import { sendNodeRequest } from "./node-request.ts";
 import type { ReplicaDataManager } from "./replica-data-manager.ts";
+import type { SilentPeerTracker } from "./silent-peers.ts";
 
 /** The interval at which a leader with a full disk tries to hand over. */
 const FULL_DISK_RETRY_MS = 10_000;
@@ -30,6 +31,7 @@ export interface LeaderTermDependencies {
   readonly lease: LeaderLease;
   readonly members: ClusterMembers;
   readonly rows: ReplicaDataManager;
+  readonly silentPeers: SilentPeerTracker;
   readonly holds: LogRetentionTracker;
   /** Returns the index of the node's newest record. */
   readonly index: () => number;
@@ -88,6 +90,7 @@ export class LeaderTerm {
       replica,
       leadership: this.#lease,
       capabilities: members,
+      nodeSilentMs: () => this.#deps.silentPeers.silentMs,
       othersNeedFrom: () => logIndex(holds.oldest(members.neededFrom - 1) + 1),
     });
     return true;

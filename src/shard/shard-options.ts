@@ -83,6 +83,8 @@ export interface LeaderShardOptions {
   readonly leadership: Leadership;
   readonly othersNeedFrom: () => LogIndex;
   readonly capabilities?: ClusterCapabilities;
+  /** Returns the time since another node, or one of its processes, went silent, if one has. */
+  readonly nodeSilentMs?: () => number | undefined;
   readonly epoch: Epoch;
 }
 

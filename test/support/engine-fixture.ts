@@ -5,6 +5,7 @@
  */
 import type { TestContext } from "node:test";
 import { CronosError } from "../../src/base/errors.ts";
+import { epoch, logIndex } from "../../src/base/ids.ts";
 import type { Epoch, LogIndex } from "../../src/base/ids.ts";
 import type {
   EncodedDelivery,
@@ -24,6 +25,7 @@ import { MemoryLog } from "../../src/log/memory/memory-log.ts";
 import { decodeEvent } from "../../src/models/events/messages/stored-event.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
+import { openReplica } from "../../src/shard/replica.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../../src/store/memory/memory-tree.ts";
 
 /** The time at which every fixture's clock starts. */
@@ -41,6 +43,8 @@ export interface FixtureOptions {
   readonly recordBytesMax?: number;
   /** Creates the clock of each simulated process, starting at the given time. */
   readonly clock?: (start: number) => SimulatedClock;
+  /** Makes the database the leader of a cluster, which reports this silence of another node. */
+  readonly nodeSilentMs?: () => number | undefined;
 }
 
 /** Runs the event loop until pending work is done, without advancing simulated time. */
@@ -56,11 +60,14 @@ export class EngineFixture {
   readonly #settings: EngineSettings;
   readonly #metrics: EngineMetrics;
   readonly #storage = new MemoryTreeStorage();
+  readonly #nodeSilentMs: FixtureOptions["nodeSilentMs"];
   #engine: Engine | undefined;
   #process: ProcessLog | undefined;
   #starts = 0;
 
-  private constructor({ settings = {}, recordBytesMax, clock, metrics }: FixtureOptions) {
+  private constructor(options: FixtureOptions) {
+    const { settings = {}, recordBytesMax, clock, metrics } = options;
+    this.#nodeSilentMs = options.nodeSilentMs;
     this.#metrics = metrics ?? noMetrics;
     this.#newClock = clock ?? ((start) => new SimulatedClock(start));
     this.clock = this.#newClock(T0);
@@ -172,9 +179,18 @@ export class EngineFixture {
 
   async #start(): Promise<void> {
     this.#process = new ProcessLog(this.log);
+    const base = openMemoryTree(this.#storage);
+    const nodeSilentMs = this.#nodeSilentMs;
     this.#engine = await Engine.start({
       log: this.#process,
-      base: openMemoryTree(this.#storage),
+      base,
+      leading: nodeSilentMs && {
+        epoch: epoch(1),
+        replica: openReplica(base, this.#settings.memtableBytes),
+        leadership: { isHeld: true },
+        othersNeedFrom: () => logIndex(1),
+        nodeSilentMs,
+      },
       clock: this.clock,
       random: new SeededRandom(++this.#starts),
       settings: this.#settings,

@@ -335,7 +335,21 @@ function processOf(
   };
   const mongo = addresses?.mongo;
   const random = new RealRandom();
-  return new ReplicaPeerEndpoint({ ...own, mongo, onSurplus, node, peers, clock, random });
+  const endpoint = new ReplicaPeerEndpoint({
+    ...own,
+    mongo,
+    onSurplus,
+    node,
+    peers,
+    clock,
+    random,
+  });
+  // A consumer of this shard can be connected through the process of any other shard. The slash
+  // keeps these names apart from those of nodes.
+  endpoint.roster.onHeartbeat((other) => {
+    node.silentPeers.recordHeartbeat(`${other.node}/${other.shard}`);
+  });
+  return endpoint;
 }
 
 /** Returns the callbacks that open the engine as a leader and as a follower. */

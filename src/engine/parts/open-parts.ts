@@ -110,6 +110,7 @@ export function createEventsModel(
     creditsMax: settings.maxCredits,
     marks,
     capabilities: leading?.capabilities,
+    nodeSilentMs: leading?.nodeSilentMs,
     unreachedBytesMax: leading && UNREACHED_BYTES_MAX,
     isMeta,
     isOnlyShard: () => isMeta() && placementIn(shard.tip).shards.length === 1,

@@ -110,6 +110,8 @@ export interface EventsModelOptions {
    */
   readonly unreachedBytesMax?: number | undefined;
   readonly capabilities?: ClusterCapabilities | undefined;
+  /** Returns the time since a node of the cluster went silent, if one has. */
+  readonly nodeSilentMs?: (() => number | undefined) | undefined;
   /**
    * Returns whether this is the meta shard, which creates topics. It may be
    * omitted if there is only one shard.
@@ -271,7 +273,7 @@ export class EventsModel implements DerivedState {
       results,
       onFailedInTransaction: (delivery) => this.#successors.failedInTransaction(delivery),
     });
-    this.leases = new LeaseStore(parts);
+    this.leases = new LeaseStore({ ...options, ...parts });
     this.inWork = new CrashMarkerFile(options);
     this.responses = new DeliveryResponseHandler({
       ...this,

@@ -3,6 +3,7 @@
  * deleted, and when it moves between shards.
  */
 import type { Steps } from "../../base/steps.ts";
+import { CONSUMER_RECONNECT_TIMEOUT_MS } from "../../base/reconnect-times.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -18,7 +19,6 @@ import type { Delivery, Group } from "./groups/group.ts";
 import type { GroupRegistry, KnownGroupRows } from "./groups/groups.ts";
 import { isSingleEventDelivery, putLease } from "./deliveries/lease-row.ts";
 import type { LeaseStore } from "./deliveries/leases.ts";
-import { CONSUMER_RECONNECT_TIMEOUT_MS } from "./deliveries/leases.ts";
 import type { ScheduleRunner } from "./schedules/schedule-runner.ts";
 import type { RetentionRunner } from "./retention/retention-runner.ts";
 import { rateLimitWindowsPrefix } from "./topics/rows.ts";

@@ -18,6 +18,7 @@ from ._errors import CronosError, OutcomeUnknownError, UnavailableError, is_outa
 R = TypeVar("R")
 
 _IDLE_CONNECTIONS_MAX = 64
+# Workers must notice a frozen node before their jobs fail (src/base/reconnect-times.ts).
 _SOCKET_TIMEOUT_DEFAULT = 15
 
 

@@ -4,13 +4,13 @@
  * have timed out since, or been lost in a restart. It is then treated like a late response.
  */
 import { CronosError } from "../../../base/errors.ts";
+import { CONSUMER_RECONNECT_TIMEOUT_MS } from "../../../base/reconnect-times.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { deleteDeadLetterOnLateAck } from "../groups/dead-letters.ts";
 import type {
   DeliveryResponseHandler,
   DeliveryResponseDependencies,
 } from "./delivery-responses.ts";
-import { CONSUMER_RECONNECT_TIMEOUT_MS } from "./leases.ts";
 import { groupOfDelivery, findOpenDelivery, findOrRecreateDelivery } from "./delivery-lookup.ts";
 import type { DeliveryLookupDependencies } from "./delivery-lookup.ts";
 import type { DeliveryOutcome } from "./delivery-outcome-writer.ts";

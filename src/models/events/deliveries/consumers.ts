@@ -7,10 +7,11 @@
  *                                events in progress                   buffered events
  *   closed                       stay with their handlers             are requeued
  *   disconnected                 fail (a retry or a dead letter)      are requeued
- *   disconnected, may reconnect  fail after CONSUMER_RECONNECT_TIMEOUT_MS if it does not  are requeued
+ *   disconnected, may reconnect  fail after reconnectTimeoutMs()      are requeued
  *   the database closes          are requeued                         are requeued
  */
 import { CronosError } from "../../../base/errors.ts";
+import { reconnectTimeoutMs } from "../../../base/reconnect-times.ts";
 import { CleanupQueue } from "../../../ports/cleanup-queue.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
@@ -28,7 +29,6 @@ import type { GroupRegistry } from "../groups/groups.ts";
 import type { SeekTarget } from "../groups/start-position.ts";
 import { randomName } from "../groups/random-name.ts";
 import type { DeliveryResponseHandler } from "./delivery-responses.ts";
-import { CONSUMER_RECONNECT_TIMEOUT_MS } from "./leases.ts";
 import { reclaimDeliveriesOnReconnect } from "./returning-member.ts";
 import type { DeliveryOutcomeWriter } from "./delivery-outcome-writer.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
@@ -102,6 +102,7 @@ export interface ConsumerManagerOptions {
   /** The maximum number of unacknowledged events that any subscription may have. */
   readonly creditsMax: number;
   readonly random: Random;
+  readonly nodeSilentMs?: (() => number | undefined) | undefined;
 }
 
 export class ConsumerManager {
@@ -452,7 +453,7 @@ export class ConsumerManager {
     for (const delivery of member.deliveries) {
       if (delivery.hasOutcome) continue;
       if (member.isReturning) {
-        this.#dispatcher.extend(delivery, CONSUMER_RECONNECT_TIMEOUT_MS);
+        this.#dispatcher.extend(delivery, reconnectTimeoutMs(this.#options.nodeSilentMs?.()));
         continue;
       }
       const isAtFault = brokeOn === undefined || delivery === brokeOn;

@@ -4,6 +4,7 @@
  * restart or the end of its subscription.
  */
 import type { CronosError } from "../../../base/errors.ts";
+import { CONSUMER_RECONNECT_TIMEOUT_MS } from "../../../base/reconnect-times.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -32,7 +33,6 @@ import type {
   DeliveryOutcomeWriter,
   FailureOutcome,
 } from "./delivery-outcome-writer.ts";
-import { CONSUMER_RECONNECT_TIMEOUT_MS } from "./leases.ts";
 import type { Topic } from "../topics/topic.ts";
 
 export interface DeliveryResponseDependencies {

@@ -200,3 +200,37 @@ test("suspendTimeouts() postpones the time to reconnect after a restart", async 
   await db.advance(5000);
   assert.deepEqual([other.ids, other.attempts], [["a"], [2]]);
 });
+
+const losses = ["shard's takeover", "server's takeover", "disconnect"] as const;
+
+/** Loses the consumer of an event in progress when a node has been silent for 3 s. */
+async function loseConsumerWithNode(t: TestContext, loss: (typeof losses)[number]) {
+  const db = await EngineFixture.start(t, { nodeSilentMs: () => 3_000.25 });
+  const before = await db.subscribe(returning);
+  await db.publish("a");
+  await db.advance(200);
+  if (loss === "disconnect") await before.close();
+  else await db.kill();
+  // A server suspends the timeouts while it starts its listeners.
+  if (loss === "server's takeover") db.engine.shardParts.topics.model.leases.suspendTimeouts()();
+  return { db, heldIds: before.received.map(({ deliveryId }) => deliveryId) };
+}
+
+for (const loss of losses) {
+  test(`after a ${loss}, an event waits for a consumer that notices a silent node late`, async (t) => {
+    const { db, heldIds } = await loseConsumerWithNode(t, loss);
+    const other = await db.subscribe();
+    await db.advance(31_000);
+    await db.subscribe({ ...returning, heldIds });
+    await db.advance(20_000);
+    assert.deepEqual(other.ids, []);
+  });
+
+  test(`after a ${loss}, an event fails if its consumer has died with a node`, async (t) => {
+    const { db } = await loseConsumerWithNode(t, loss);
+    const other = await db.subscribe();
+    await db.advance(32_000);
+    await db.advance(2_000);
+    assert.deepEqual([other.ids, other.attempts], [["a"], [2]]);
+  });
+}

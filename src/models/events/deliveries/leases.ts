@@ -5,13 +5,14 @@
  * A lease is a row. It is written only for a consumer that can reconnect, and only after a handler
  * has had the event for LEASE_AFTER_MS; most handlers finish sooner and cause no write. The
  * operation that settles the event deletes the row. After a restart, a leased event is reserved
- * until its consumer reconnects, or until CONSUMER_RECONNECT_TIMEOUT_MS have passed. If the consumer
+ * until its consumer reconnects, or until reconnectTimeoutMs() has passed. If the consumer
  * does not claim it, no handler has received it, and it returns to the queue without a failure.
  *
  * In a group with a concurrency limit, the lease is written before the event is sent (see
  * start-records.ts). lease-row.ts describes the format.
  */
 import type { Key } from "../../../base/key.ts";
+import { reconnectTimeoutMs } from "../../../base/reconnect-times.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -22,13 +23,12 @@ import { dequeueWaitingEvent } from "./delivery-lookup.ts";
 import { leasesPrefix, prefixUpperBound, readLeaseKey } from "../topics/rows.ts";
 
 const LEASE_AFTER_MS = 100;
-/** The time that a disconnected consumer has to reconnect before its events fail. */
-export const CONSUMER_RECONNECT_TIMEOUT_MS = 10_000;
 
 export class LeaseStore {
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #dispatcher: DeliveryDispatcher;
+  readonly #reconnectTimeoutMs: () => number;
   /** The started deliveries that have no lease yet, oldest first. */
   #unleased: Delivery[] = [];
   #timer: Timer | undefined;
@@ -39,10 +39,12 @@ export class LeaseStore {
     readonly shard: Shard;
     readonly clock: Clock;
     readonly dispatcher: DeliveryDispatcher;
+    readonly nodeSilentMs?: (() => number | undefined) | undefined;
   }) {
     this.#shard = options.shard;
     this.#clock = options.clock;
     this.#dispatcher = options.dispatcher;
+    this.#reconnectTimeoutMs = () => reconnectTimeoutMs(options.nodeSilentMs?.());
   }
 
   /**
@@ -94,7 +96,7 @@ export class LeaseStore {
         // extension shows that the handler still runs.
         this.#dispatcher.cancelledWork.keep(
           delivery,
-          CONSUMER_RECONNECT_TIMEOUT_MS + delivery.ackTimeoutMs,
+          this.#reconnectTimeoutMs() + delivery.ackTimeoutMs,
           lease.tags,
         );
         continue;
@@ -111,7 +113,7 @@ export class LeaseStore {
         delivery.leasedTo = lease.memberId;
         this.#loaded.add(delivery);
         this.#dispatcher.lease(delivery);
-        this.#dispatcher.extend(delivery, CONSUMER_RECONNECT_TIMEOUT_MS);
+        this.#dispatcher.extend(delivery, this.#reconnectTimeoutMs());
       }
     }
     if (stale.length > 0) this.#shard.run((tx) => stale.forEach((key) => tx.delete(key)));
@@ -125,7 +127,7 @@ export class LeaseStore {
     this.#extendUnclaimed(Number.POSITIVE_INFINITY);
     this.#suspensions++;
     return () => {
-      if (--this.#suspensions === 0) this.#extendUnclaimed(CONSUMER_RECONNECT_TIMEOUT_MS);
+      if (--this.#suspensions === 0) this.#extendUnclaimed(this.#reconnectTimeoutMs());
     };
   }
 

@@ -3,8 +3,8 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
 import { must } from "../../../base/assert.ts";
+import { CONSUMER_RECONNECT_TIMEOUT_MS } from "../../../base/reconnect-times.ts";
 import type { GroupLimits } from "../groups/group-limits.ts";
-import { CONSUMER_RECONNECT_TIMEOUT_MS } from "./leases.ts";
 
 const day = 86_400_000;
 const twoPerDay = { events: 2, perMs: day };
