@@ -238,6 +238,8 @@ export class ClusterServer {
       node: {
         openPort: (name) => this.#ports.opener(name, true),
         isRoleChange: this.#isReady,
+        closeReason: () =>
+          this.#isStopping ? "The server is stopping" : "This node is no longer the leader",
         cluster: this.#cluster,
         transfer: async (to) => (await this.#node).transfer(to, false),
         brokers: async () => (await this.#node).report(),

@@ -269,6 +269,7 @@ function backend(context: ListenerDependencies): HttpBackend {
     stats: engine,
     clock,
     notReady,
+    closeReason: context.closeReason,
     backup: context.backup,
     compaction: engine.admin?.compaction,
     metrics: async () => {

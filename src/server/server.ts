@@ -143,6 +143,7 @@ export interface ListenerDependencies {
   /** Returns the state of the cluster. It is set only on a cluster node. */
   readonly cluster?: (() => ClusterView) | undefined;
   readonly isRoleChange?: boolean | undefined;
+  readonly closeReason?: (() => string) | undefined;
   readonly transfer?: ((to?: string) => Promise<string>) | undefined;
   readonly verify?: ((after?: string) => Promise<ReplicaVerification>) | undefined;
   readonly brokers?: (() => Promise<BrokerReport>) | undefined;
@@ -225,6 +226,8 @@ export interface MultiShardServices {
 export interface ClusterNodeServices {
   /** Whether the node has served in another role before, so that clients may be waiting. */
   readonly isRoleChange?: boolean;
+  /** Returns why the server is closing, which it also does when the node's role changes. */
+  readonly closeReason?: () => string;
   /** Returns the reason if this follower could not take over as the leader. */
   notReady?(): string | undefined;
   openPort(name: ListenerName): PortOpener | undefined;
@@ -394,6 +397,7 @@ export class Server {
         leader: node?.leader?.(name),
         cluster: node?.cluster,
         isRoleChange: node?.isRoleChange,
+        closeReason: node?.closeReason,
         transfer: node?.transfer,
         verify: node?.verify,
         brokers: node?.brokers,

@@ -10,7 +10,7 @@ import { basicAuthHeaders, BrowserPage } from "./browser.ts";
 import { createCommandRunner } from "./lone-commands.ts";
 import { memoryEngine } from "./memory-engine.ts";
 
-export async function serveHttpJobs(t: TestContext) {
+export async function serveHttpJobs(t: TestContext, more: Pick<HttpBackend, "closeReason"> = {}) {
   const clock = new RealClock();
   const { engine } = await memoryEngine(clock);
   const { events, encoded, users, monitors } = engine;
@@ -27,6 +27,7 @@ export async function serveHttpJobs(t: TestContext) {
     library: db,
     notReady: () => undefined,
     metrics: async () => ({ contentType: "text/plain", text: "" }),
+    ...more,
   };
   const onFault = (fault: Error): never => assert.fail(fault);
   const listener = await listenHttp({ host: "127.0.0.1", port: 0, routes, backend, onFault });

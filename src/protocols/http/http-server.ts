@@ -311,7 +311,7 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
         address: clientAddressOf(request),
         accept: acceptOf(request),
         lastEventId: String(lastEventId ?? ""),
-        waitSignal: () => longPollSignal(reply, endless),
+        waitSignal: () => longPollSignal(reply, endless, backend.closeReason),
       };
       const scoped =
         each.path === sessionPath

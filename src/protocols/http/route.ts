@@ -103,6 +103,8 @@ export interface HttpBackend {
   readonly clock: Clock;
   /** Returns the reason why the server should get no traffic, or undefined if it is ready. */
   notReady(): string | undefined;
+  /** Returns why the listener is closing. Omitted on a standalone server, which can only stop. */
+  readonly closeReason?: (() => string) | undefined;
   /** Returns the state of the cluster. Omitted on a standalone server. */
   cluster?(): ClusterView;
   /**

@@ -9,8 +9,8 @@ const result = "GET topics/t/events/a/result";
 const longPoll = `${result}?waitMs=600000`;
 
 /** A server whose event "a" is in progress. */
-async function running(t: TestContext) {
-  const server = await serveHttpJobs(t);
+async function running(t: TestContext, closeReason?: () => string) {
+  const server = await serveHttpJobs(t, { closeReason });
   const { events } = server.engine;
   await events.publish({ topic: "t", id: "a", payload: "x" });
   const deliveries = events.subscribe({ topic: "t", group: "workers" })[Symbol.asyncIterator]();
@@ -64,6 +64,14 @@ test("a long poll gets 503 when the server closes", async (t) => {
   await waitingSignal();
   await listener.close();
   assert.equal((await sent)[0], 503);
+});
+
+test("a long poll's 503 names the reason why the server closes", async (t) => {
+  const { ask, listener, waitingSignal } = await running(t, () => "The role has changed");
+  const sent = ask(longPoll);
+  await waitingSignal();
+  await listener.close();
+  assert.match(JSON.stringify(await sent), /503.*The role has changed: repeat the request/);
 });
 
 test("a long poll ends when its user loses the permission", async (t) => {
