@@ -114,6 +114,8 @@ export interface ScheduleRunnerOptions {
 
 /** The in-memory state of one schedule. */
 class ScheduleAlarmEntry implements AlarmTarget {
+  /** A run that waited in the alarm instead could count as missed, or be overtaken by a change. */
+  readonly hasOwnQueue = true;
   readonly key: Key;
   nextAt: number | undefined;
   /**

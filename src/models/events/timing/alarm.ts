@@ -31,6 +31,8 @@ export function monotonicAlarmTimeSource(clock: Clock): AlarmTimeSource {
 
 /** An object that an `Alarm` can wake. It has at most one wake-up time per alarm. */
 export interface AlarmTarget {
+  /** Whether the object queues its work itself, and so is woken even if the turn's time is used up. */
+  readonly hasOwnQueue?: boolean;
   wake(now: number): void;
 }
 
@@ -113,7 +115,7 @@ export class Alarm {
     try {
       let isOver = false;
       this.#wheel.expire(now, (sleeper) => {
-        if (isOver) return this.#wait(sleeper, now);
+        if (isOver && sleeper.hasOwnQueue !== true) return this.#wait(sleeper, now);
         sleeper.wake(now);
         isOver = this.#isTurnOver(now);
       });
