@@ -20,7 +20,7 @@ import { runSlice } from "../ports/run-slice.ts";
 import { nextUpkeepSlice, TIME_SLICE_MS } from "../ports/scheduler.ts";
 import type { ReadView, Snapshot } from "../store/base-tree.ts";
 import { StoreCompactor } from "../store/store-compactor.ts";
-import type { Store, StoreSavepoint } from "../store/store.ts";
+import type { Store } from "../store/store.ts";
 import { countCompactionRequests } from "./compaction-requests.ts";
 import { hasDiskSpaceForRows } from "./disk-reserve.ts";
 import type { DiskSpaceProbe } from "./disk-reserve.ts";
@@ -64,8 +64,6 @@ export class FollowerLogApplier {
   };
   #compactionRequests: number;
   #time = 0;
-  /** The state before the record that is being applied in slices, if any. */
-  #beforeRecord: StoreSavepoint | undefined;
   /** Settles when that record is complete. */
   #applying: Promise<void> | undefined;
   /** The time spent on records since the last pause. */
@@ -113,14 +111,14 @@ export class FollowerLogApplier {
    * The state after the newest applied record. It is only stable within one tick of the event loop.
    */
   get view(): ReadView {
-    const { store } = this.#options.replica;
-    return this.#beforeRecord === undefined ? store.tip : store.view(this.#beforeRecord);
+    const { store, beforeRecord } = this.#options.replica;
+    return beforeRecord === undefined ? store.tip : store.view(beforeRecord);
   }
 
   /** Returns a snapshot of `view`, which the caller must release. */
   snapshot(): Snapshot {
-    const { store } = this.#options.replica;
-    return this.#snapshots.hold(store.snapshot(this.#beforeRecord ?? store.mark()));
+    const { store, beforeRecord } = this.#options.replica;
+    return this.#snapshots.hold(store.snapshot(beforeRecord ?? store.mark()));
   }
 
   /** Works like Shard.onSnapshotCost(), and returns a function that removes the listener. */
@@ -152,7 +150,7 @@ export class FollowerLogApplier {
     const applySlice = (): boolean => this.#timed(() => runSlice(steps, clock)).done === true;
     // A pause before each record would limit replication to one record for each slice of upkeep.
     if (applySlice()) return void this.#applied(record);
-    this.#beforeRecord = before;
+    replica.beforeRecord = before;
     return (this.#applying = this.#finish(record, applySlice));
   }
 
@@ -161,7 +159,7 @@ export class FollowerLogApplier {
       do await this.#pause();
       while (!applySlice());
     } finally {
-      this.#beforeRecord = this.#applying = undefined;
+      this.#options.replica.beforeRecord = this.#applying = undefined;
     }
     this.#applied(record);
   }

@@ -41,11 +41,14 @@ export async function replayLogIntoReplica(
     // Copy the record's body, because the decoded rows point into it and its buffer is reused for
     // the next record.
     const steps = decodeMutationsInSteps(Buffer.from(record.body), store);
+    const before = store.mark();
     for (let isApplied = false; !isApplied;) {
       isApplied = steps.next().done === true;
       if (isApplied) replica.index = record.index;
       if (clock === undefined || clock.monotonic() - sliceStart < TIME_SLICE_MS) continue;
+      if (!isApplied) replica.beforeRecord = before;
       await nextSlice(clock);
+      replica.beforeRecord = undefined;
       sliceStart = clock.monotonic();
     }
     if (!freezeRule.isDue(store, record.body.length)) continue;

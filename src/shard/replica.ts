@@ -8,6 +8,7 @@
 import type { LogIndex } from "../base/ids.ts";
 import type { BaseTree } from "../store/base-tree.ts";
 import { Store } from "../store/store.ts";
+import type { StoreSavepoint } from "../store/store.ts";
 import { MemtableFreezePolicy } from "./freeze-policy.ts";
 
 export interface Replica {
@@ -16,6 +17,11 @@ export interface Replica {
   readonly freezeRule: MemtableFreezePolicy;
   /** The index of the newest record in the store. A Shard updates it only when it closes. */
   index: LogIndex;
+  /**
+   * The state as of `index`, while the next record is being applied in slices. A follower's server
+   * reads this state, also while it finishes its requests during a takeover.
+   */
+  beforeRecord?: StoreSavepoint | undefined;
 }
 
 /**
