@@ -592,7 +592,8 @@ export class EventsModel implements DerivedState {
     // The alarm does not wake the topics that a pausable operation holds.
     const mayBeLate = this.#alarm.isLate(tx.now) || tx.dependOnRows !== undefined;
     const isDryRun = tx.atFinish !== undefined;
-    if (!mayBeLate || isDryRun) return;
+    // A full disk would refuse the additional rows, and with them a duplicate or an acknowledgement.
+    if (!mayBeLate || isDryRun || this.#shard.cause !== undefined) return;
     for (const name of topicsWithDueEvents(list, tx.now)) {
       const topic = this.catalog.find(topicRef(namespaceId, name));
       if (topic !== undefined) this.#firing.fireOverdue(tx, topic.partitions);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { CrashableDatabase } from "../../../../test/support/crashable-database.ts";
 import { hasCode, openTestShard } from "../../../../test/support/test-shard.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { Alarm } from "../timing/alarm.ts";
@@ -95,4 +96,21 @@ test("expect() only moves the alarm to an earlier time", async () => {
     firing.expect(partition, due);
     assert.equal(partition.nextDue, expected);
   }
+});
+
+test("a full disk does not refuse a duplicate because the timer is late", async (t) => {
+  const lives = await CrashableDatabase.start(t);
+  const { db, node } = lives;
+  const done = async <T>(call: Promise<T>) => (await Promise.all([call, lives.advance(1000)]))[0];
+  const event = { topic: "t", payload: "x", partitionKey: "k" };
+  await done(db.events.publish({ ...event, id: "known" }));
+  await done(db.events.publish({ ...event, id: "overdue", in: 60_000 }));
+  node.disk.setCapacity(node.disk.usedBytes + 64 * 2 ** 20);
+  const others = await node.disk.open("others", { mode: "write" });
+  await others.truncate((await node.disk.freeBytes("data")) - 6 * 2 ** 20);
+  await lives.advance(2000);
+  await done(db.keys.set("noticed", "x"));
+  await assert.rejects(db.keys.set("k", "x"), { code: "DISK_FULL" });
+  node.clock.step(60_000);
+  assert.equal((await done(db.events.publish({ ...event, id: "known" }))).duplicate, true);
 });
