@@ -72,7 +72,7 @@ export class ClusterMembers implements ClusterCapabilities {
   isFull = false;
   /**
    * Whether any node has led since all nodes were last stopped. Nodes pass this on in heartbeats, so
-   * it survives a rolling restart, and tells a takeover from the start of the cluster.
+   * it survives a rolling restart, and distinguishes a takeover from a cluster start.
    */
   hasHadLeader = false;
 
