@@ -245,7 +245,10 @@ export class EventsModel implements DerivedState {
     });
     this.dispatcher = new DeliveryDispatcher({
       unanswered: this.#unanswered,
-      whenSuccessorsChecked: (topic) => this.#successors.whenChecked(topic),
+      successors: {
+        checkBeforeDelivery: (topic) => this.#successors.checkBeforeDelivery(topic),
+        whenChecked: (topic) => this.#successors.whenChecked(topic),
+      },
       shard,
       clock,
       alarm: this.#alarm,

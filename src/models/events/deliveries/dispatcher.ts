@@ -31,6 +31,7 @@ import { GroupDeliveryLimiter } from "../groups/limiter.ts";
 import type { OpenDeliveryRegistry } from "./open-delivery-registry.ts";
 import { deliveriesWronglyMarkedStarted } from "./priority-overtaking.ts";
 import { areDeliveriesPaused, DeliveryPump } from "./pump.ts";
+import type { SuccessorChecks } from "./pump.ts";
 import { readDeliveredEventBytes } from "./delivery-lookup.ts";
 import { refundDeliveryRateLimit } from "./start-records.ts";
 import { cancelledReason, recallReasons } from "../groups/unanswered.ts";
@@ -86,7 +87,7 @@ export class DeliveryDispatcher {
     readonly capabilities: ClusterCapabilities;
     readonly timeouts: Alarm;
     readonly unanswered: CleanupQueue;
-    readonly whenSuccessorsChecked: (topic: Topic) => Promise<void> | undefined;
+    readonly successors: SuccessorChecks;
     readonly listener: DispatchListener;
     readonly open: OpenDeliveryRegistry;
   }) {

@@ -15,6 +15,7 @@ export const DELIVERIES_PER_TURN = 1024;
 /** This many further events of a batch take about as long as a delivery. */
 const EVENTS_PER_DELIVERY = 16;
 const DELIVERIES_PER_EMPTY_RUN = 2;
+const DELIVERIES_PER_RELEASE = 16;
 
 export class PumpTurns {
   readonly #clock: SchedulerClock;
@@ -37,6 +38,11 @@ export class PumpTurns {
   countDelivery(events: number): void {
     this.#scheduler.noteDelivery();
     this.#count(1 + Math.floor(events / EVENTS_PER_DELIVERY));
+  }
+
+  /** Releasing a debounced successor may rewrite its block. */
+  countReleases(successors: number): void {
+    if (successors > 0) this.#count(successors * DELIVERIES_PER_RELEASE);
   }
 
   /** Runs the pump. Finding nothing takes time too, and thousands of groups can finish together. */

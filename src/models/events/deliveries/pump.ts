@@ -60,8 +60,13 @@ export interface DeliveryPumpDependencies {
   /** The wall-clock alarm that wakes a group when a retry is due. */
   readonly alarm: Alarm;
   readonly capabilities: ClusterCapabilities;
-  /** See WaitingReplacementTracker.whenChecked(). */
-  readonly whenSuccessorsChecked: (topic: Topic) => Promise<void> | undefined;
+  readonly successors: SuccessorChecks;
+}
+
+/** The methods of `WaitingReplacementTracker` that the pump uses. */
+export interface SuccessorChecks {
+  checkBeforeDelivery(topic: Topic): number;
+  whenChecked(topic: Topic): Promise<void> | undefined;
 }
 
 export class DeliveryPump {
@@ -69,21 +74,21 @@ export class DeliveryPump {
   readonly #clock: Clock;
   readonly #alarm: Alarm;
   readonly #capabilities: ClusterCapabilities;
-  readonly #whenSuccessorsChecked: (topic: Topic) => Promise<void> | undefined;
+  readonly #successors: SuccessorChecks;
   readonly #deliveries: DispatcherForPump;
   readonly #balancer: DeliveryBalancer;
   readonly #turns: PumpTurns;
   #closed = false;
 
   constructor(
-    { shard, clock, alarm, capabilities, whenSuccessorsChecked }: DeliveryPumpDependencies,
+    { shard, clock, alarm, capabilities, successors }: DeliveryPumpDependencies,
     deliveries: DispatcherForPump,
   ) {
     this.#shard = shard;
     this.#clock = clock;
     this.#alarm = alarm;
     this.#capabilities = capabilities;
-    this.#whenSuccessorsChecked = whenSuccessorsChecked;
+    this.#successors = successors;
     this.#deliveries = deliveries;
     this.#balancer = new DeliveryBalancer(clock, deliveries);
     this.#turns = new PumpTurns(clock);
@@ -134,9 +139,11 @@ export class DeliveryPump {
   #run(group: Group): void {
     if (areDeliveriesPaused(group) || group.heldBack.length > 0 || group.isWriteFailing) return;
     if (group.topic.isHeld || this.#deliveries.isStopped?.(group.topic)) return;
-    const checked = this.#whenSuccessorsChecked(group.topic);
-    if (checked !== undefined) return this.#continueInSlice(group, checked);
     if (!this.#shard.isCurrent) return this.#retryLater(group);
+    const released = this.#successors.checkBeforeDelivery(group.topic);
+    this.#turns.countReleases(released);
+    const checked = this.#successors.whenChecked(group.topic);
+    if (checked !== undefined) return this.#continueInSlice(group, checked);
     const now = this.#clock.now();
     const mayOvertake = allowsPriorityOvertaking(group);
     if (mayOvertake) this.#recallOvertaken(group, now);
@@ -145,6 +152,8 @@ export class DeliveryPump {
     // are less busy, get those events first.
     if (mayOvertake && !group.pumpScheduled) this.#serveUrgent(group, now);
     if (group.heldBack.length > 0) void this.#storeStarts(group);
+    // The released events are not queued yet, and a poll ends as soon as no run is scheduled.
+    else if (released > 0 && group.available.size > 0) this.#continueInSlice(group);
   }
 
   async #storeStarts(group: Group): Promise<void> {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { TestContext } from "node:test";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
 import {
   busyFor,
@@ -8,6 +9,7 @@ import {
   ignoreFailures,
 } from "../../../../test/support/library-database.ts";
 import { must } from "../../../base/assert.ts";
+import { CronosError } from "../../../base/errors.ts";
 import { decodeEvent } from "../messages/stored-event.ts";
 
 const safely = { replace: "unless-running" } as const;
@@ -105,4 +107,50 @@ test("a poll that does not wait gets the successor of an attempt that has just f
   void events.settleEncoded(must(first).deliveryId, { ok: false, error: "No", delayMs: 0 });
   const [next] = await take();
   assert.equal(String(Buffer.from(decodeEvent(must(next?.events[0])).payload)), "two");
+});
+
+/** Starts `count` attempts that all have a successor. */
+async function startSuperseded(t: TestContext, count: number) {
+  const db = await EngineFixture.start(t);
+  const inbox = await db.subscribe({ credits: 1000 });
+  await db.publishRange(0, count);
+  await db.advance(1);
+  const successors = inbox.ids.map((id) => db.event(id, db.now + dayMs));
+  const running = inbox.take();
+  await db.events.publishBatch(successors, safely);
+  await db.advance(1);
+  const nextTurn = () => new Promise<void>((resolve) => db.clock.soon(resolve));
+  return { db, inbox, running, nextTurn, ...db.engine.shardParts };
+}
+
+test("a topic does not wait for successors that cannot be released", async (t) => {
+  const { db, inbox, running, topics } = await startSuperseded(t, 250);
+  const refusal = t.mock.method(topics.model.changes, "changeAt", () => {
+    throw new CronosError("DISK_FULL", "No space left");
+  });
+  await Promise.all(running.map((each) => inbox.nack(each)));
+  await db.publish("other");
+  await db.advance(10);
+  assert.ok(refusal.mock.callCount() > 0);
+  assert.deepEqual(inbox.ids, ["other"]);
+});
+
+test("a failure with a successor in every turn does not starve the topic", async (t) => {
+  const { db, inbox, running, nextTurn } = await startSuperseded(t, 60);
+  for (const [n, each] of running.entries()) {
+    void inbox.nack(each);
+    if (n === 5) void db.publish("other");
+    await nextTurn();
+  }
+  assert.deepEqual(inbox.ids, ["other"]);
+});
+
+test("a failure with a successor does not stop the topic if the clock is set back", async (t) => {
+  const { db, inbox, running, nextTurn } = await startSuperseded(t, 1);
+  void inbox.nack(running[0]);
+  await nextTurn();
+  db.clock.step(-60_000);
+  await db.publish("other");
+  await db.advance(10);
+  assert.deepEqual(inbox.ids, ["other"]);
 });

@@ -3,8 +3,9 @@
  * earlier event with the same id. When that delivery ends, the successor gets its real due time. If
  * the predecessor is still unfinished then, because its attempt failed, the successor replaces it.
  *
- * That happens in a later tick, and a retry may be due at once. So the topic delivers nothing between
- * the end of such an attempt and its check.
+ * That happens in a later tick, and a retry may be due at once. So a topic checks such successors
+ * itself before its next delivery. It never waits for the alarm, which a refused write, other topics
+ * or a step of the wall clock can delay.
  *
  * All of this state can be derived from rows, so load() resumes after a restart, a rollback or a
  * move.
@@ -45,17 +46,12 @@ export interface ReplacementTrackerDependencies {
   handOver(tx: Transaction, successors: readonly EventLocation[], cancel: () => void): void;
 }
 
-/** The unchecked ids of a topic whose predecessors may be waiting for another delivery. */
-interface UrgentChecks {
-  readonly ids: Set<string>;
-  readonly waiters: (() => void)[];
-}
-
 export class WaitingReplacementTracker implements AlarmTarget {
   readonly #deps: ReplacementTrackerDependencies;
   readonly #waitingFor = new Map<Delivery, Set<string>>();
   readonly #unchecked = new Map<Topic, Set<string>>();
-  readonly #urgent = new Map<Topic, UrgentChecks>();
+  /** The unchecked ids whose predecessors may be waiting for another delivery. */
+  readonly #urgent = new Map<Topic, Set<string>>();
   /** The failed deliveries that stay open until their transaction is durable. */
   readonly #failing = new Set<Delivery>();
 
@@ -92,16 +88,31 @@ export class WaitingReplacementTracker implements AlarmTarget {
 
   #checkUrgently(topic: Topic, id: string): void {
     this.check(topic, id);
-    getOrCreate(this.#urgent, topic, () => ({ ids: new Set<string>(), waiters: [] })).ids.add(id);
+    getOrCreate(this.#urgent, topic, () => new Set()).add(id);
   }
 
   /**
-   * Returns a promise if the topic might deliver an event that its successor is about to replace.
-   * The caller must ask again when it resolves.
+   * Releases a slice of the successors that may replace one of the topic's retries, and returns their
+   * number. It must be called outside of operations, and not while the topic is held.
+   */
+  checkBeforeDelivery(topic: Topic): number {
+    const urgent = this.#urgent.get(topic);
+    if (urgent === undefined) return 0;
+    const ids = takeIds(urgent, SLICE_IDS_MAX);
+    if (this.#tryRelease(topic, ids)) {
+      const queued = this.#unchecked.get(topic);
+      for (const id of ids) queued?.delete(id);
+      if (queued?.size === 0) this.#unchecked.delete(topic);
+    }
+    return ids.length;
+  }
+
+  /**
+   * Returns a promise if the topic might still deliver an event that its successor is about to
+   * replace. The caller must call checkBeforeDelivery() and ask again when it resolves.
    */
   whenChecked(topic: Topic): Promise<void> | undefined {
-    const urgent = this.#urgent.get(topic);
-    if (urgent !== undefined) return new Promise((resolve) => urgent.waiters.push(resolve));
+    if (this.#urgent.has(topic)) return Promise.resolve();
     for (const { group, isSettledInTransaction } of this.#failing)
       if (group.topic === topic && isSettledInTransaction)
         return this.#deps.shard.tipDurable().catch(() => {});
@@ -130,35 +141,35 @@ export class WaitingReplacementTracker implements AlarmTarget {
   }
 
   wake(): void {
-    const { shard, catalog, alarm, clock } = this.#deps;
+    const { shard, alarm, clock } = this.#deps;
     let hasFailed = false;
     for (const [topic, ids] of this.#takeSlice()) {
       if (topic.isHeld) {
         void must(shard.sliced.ended).then(() => ids.forEach((id) => this.check(topic, id)));
         continue;
       }
-      try {
-        if (catalog.byId(topic.id) === topic) shard.run((tx) => this.#release(tx, topic, ids));
-      } catch {
-        // The shard is rejecting writes and reports that itself, so just retry later.
-        for (const id of ids) this.check(topic, id);
-        hasFailed = true;
-      }
-      // After a failure, a repeated attempt is better than a topic that stands still.
-      this.#endUrgency(topic, ids);
+      if (this.#tryRelease(topic, ids)) continue;
+      for (const id of ids) this.check(topic, id);
+      hasFailed = true;
     }
     if (hasFailed) alarm.setAfter(this, WRITE_AGAIN_MS);
     else if (this.#unchecked.size > 0)
       void nextUpkeepSlice(clock, "Release of replacements").then(() => alarm.setAfter(this, 0));
   }
 
-  #endUrgency(topic: Topic, ids: readonly string[]): void {
+  #tryRelease(topic: Topic, ids: readonly string[]): boolean {
+    const { shard, catalog } = this.#deps;
+    // This also holds after a failure: a repeated attempt is better than a topic that stands still.
     const urgent = this.#urgent.get(topic);
-    if (urgent === undefined) return;
-    for (const id of ids) urgent.ids.delete(id);
-    if (urgent.ids.size > 0) return;
-    this.#urgent.delete(topic);
-    for (const resolve of urgent.waiters) resolve();
+    for (const id of ids) urgent?.delete(id);
+    if (urgent?.size === 0) this.#urgent.delete(topic);
+    try {
+      if (catalog.byId(topic.id) === topic) shard.run((tx) => this.#release(tx, topic, ids));
+      return true;
+    } catch {
+      // The shard is rejecting writes and reports that itself, so just retry later.
+      return false;
+    }
   }
 
   /** Removes the next ids from the queue. Topics take turns, so that a large one delays no other. */
@@ -166,12 +177,8 @@ export class WaitingReplacementTracker implements AlarmTarget {
     const slice = new Map<Topic, string[]>();
     let left = SLICE_IDS_MAX;
     for (const [topic, queued] of this.#unchecked) {
-      const ids: string[] = [];
-      for (const id of queued) {
-        ids.push(id);
-        queued.delete(id);
-        if (--left === 0) break;
-      }
+      const ids = takeIds(queued, left);
+      left -= ids.length;
       slice.set(topic, ids);
       this.#unchecked.delete(topic);
       if (queued.size > 0) this.#unchecked.set(topic, queued);
@@ -208,4 +215,13 @@ export class WaitingReplacementTracker implements AlarmTarget {
     for (const [at, successors] of releasedByTime)
       changes.changeAt(tx, successors, { kind: "reschedule", at, isRelease: true });
   }
+}
+
+function takeIds(queued: Set<string>, count: number): string[] {
+  const ids: string[] = [];
+  for (const id of queued) {
+    queued.delete(id);
+    if (ids.push(id) === count) break;
+  }
+  return ids;
 }
