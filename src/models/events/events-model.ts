@@ -247,7 +247,7 @@ export class EventsModel implements DerivedState {
       unanswered: this.#unanswered,
       successors: {
         checkBeforeDelivery: (topic) => this.#successors.checkBeforeDelivery(topic),
-        whenChecked: (topic) => this.#successors.whenChecked(topic),
+        whenChecked: (topic, now) => this.#successors.whenChecked(topic, now),
       },
       shard,
       clock,
@@ -274,7 +274,7 @@ export class EventsModel implements DerivedState {
       ...parts,
       history,
       results,
-      onFailedInTransaction: (delivery) => this.#successors.failedInTransaction(delivery),
+      onFailedInTransaction: (...args) => this.#successors.failedInTransaction(...args),
     });
     this.leases = new LeaseStore({ ...options, ...parts });
     this.inWork = new CrashMarkerFile(options);

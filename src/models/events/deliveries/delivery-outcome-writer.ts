@@ -1,8 +1,8 @@
 /**
  * Stores the outcome of deliveries: acknowledged, failed (a retry row, or a dead letter when the
  * attempts are used up), or postponed. Outcomes that arrive in the same tick of the event loop are
- * stored together, which writes each group position once; thousands take several turns. An outcome that is part of a
- * transaction is stored by that transaction.
+ * stored together, which writes each group position once; thousands take several turns. An outcome
+ * that is part of a transaction is stored by that transaction.
  */
 import { must } from "../../../base/assert.ts";
 import { CronosError, isCronosError } from "../../../base/errors.ts";
@@ -123,7 +123,7 @@ export class DeliveryOutcomeWriter {
   readonly #history: EventHistory;
   readonly #results: EventResultStore;
   readonly #random: Random;
-  readonly #onFailedInTransaction: (delivery: Delivery) => void;
+  readonly #onFailedInTransaction: (delivery: Delivery, retryAt: number) => void;
   #pending: Pending[] = [];
   /** The outcomes that wait for a sliced commit. */
   readonly #deferred: Pending[] = [];
@@ -139,7 +139,7 @@ export class DeliveryOutcomeWriter {
     readonly results: EventResultStore;
     readonly random: Random;
     /** Called when a delivery's retry is stored, while the delivery is still open. */
-    readonly onFailedInTransaction: (delivery: Delivery) => void;
+    readonly onFailedInTransaction: (delivery: Delivery, retryAt: number) => void;
   }) {
     this.#shard = options.shard;
     this.#clock = options.clock;
@@ -245,7 +245,6 @@ export class DeliveryOutcomeWriter {
       delivery.spans = delivery.spans.map(({ at, span }) => ({ at, span: { ...span } }));
       for (const at of touched) at.advance();
       this.#dispatcher.extend(delivery, Number.POSITIVE_INFINITY);
-      if (!outcome.ok) this.#onFailedInTransaction(delivery);
     });
     tx.onDurable(() => {
       this.#dispatcher.drop(delivery);
@@ -491,6 +490,7 @@ export class DeliveryOutcomeWriter {
     this.#recordHistory(tx, attempt, { nextAt: retryAt, ...end });
     tx.onApplied(() => {
       if (at.retries.added(key)) this.#alarm.set(at, at.retries.nextAt);
+      if (delivery.isSettledInTransaction) this.#onFailedInTransaction(delivery, retryAt);
     });
   }
 }

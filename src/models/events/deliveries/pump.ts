@@ -66,7 +66,7 @@ export interface DeliveryPumpDependencies {
 /** The methods of `WaitingReplacementTracker` that the pump uses. */
 export interface SuccessorChecks {
   checkBeforeDelivery(topic: Topic): number;
-  whenChecked(topic: Topic): Promise<void> | undefined;
+  whenChecked(topic: Topic, now: number): Promise<void> | undefined;
 }
 
 export class DeliveryPump {
@@ -142,9 +142,9 @@ export class DeliveryPump {
     if (!this.#shard.isCurrent) return this.#retryLater(group);
     const released = this.#successors.checkBeforeDelivery(group.topic);
     this.#turns.countReleases(released);
-    const checked = this.#successors.whenChecked(group.topic);
-    if (checked !== undefined) return this.#continueInSlice(group, checked);
     const now = this.#clock.now();
+    const checked = this.#successors.whenChecked(group.topic, now);
+    if (checked !== undefined) return this.#continueInSlice(group, checked);
     const mayOvertake = allowsPriorityOvertaking(group);
     if (mayOvertake) this.#recallOvertaken(group, now);
     this.#serveAvailable(group, now);

@@ -154,3 +154,19 @@ test("a failure with a successor does not stop the topic if the clock is set bac
   await db.advance(10);
   assert.deepEqual(inbox.ids, ["other"]);
 });
+
+test("a topic does not wait for a failure in a transaction whose retry is not due", async (t) => {
+  const { db, inbox, running, shard, topics } = await startSuperseded(t, 1);
+  const { responses } = topics.model;
+  const failure = (delayMs: number) => ({ ok: false, error: "No", delayMs }) as const;
+  await db.publish("other");
+  await db.advance(1);
+  await responses.settle(must(inbox.take()[0]).deliveryId, failure(5));
+  // With many such transactions, one of them is always waiting for the log.
+  db.log.hold();
+  shard.run((tx) => responses.settleIn(tx, must(running[0]).deliveryId, failure(1000)));
+  await db.advance(10);
+  const { ids } = inbox;
+  db.log.release();
+  assert.deepEqual(ids, ["other"]);
+});

@@ -52,8 +52,8 @@ export class WaitingReplacementTracker implements AlarmTarget {
   readonly #unchecked = new Map<Topic, Set<string>>();
   /** The unchecked ids whose predecessors may be waiting for another delivery. */
   readonly #urgent = new Map<Topic, Set<string>>();
-  /** The failed deliveries that stay open until their transaction is durable. */
-  readonly #failing = new Set<Delivery>();
+  /** The failed deliveries that stay open until their transaction is durable, with their retry times. */
+  readonly #failing = new Map<Topic, Map<Delivery, number>>();
 
   constructor(deps: ReplacementTrackerDependencies) {
     this.#deps = deps;
@@ -111,22 +111,30 @@ export class WaitingReplacementTracker implements AlarmTarget {
    * Returns a promise if the topic might still deliver an event that its successor is about to
    * replace. The caller must call checkBeforeDelivery() and ask again when it resolves.
    */
-  whenChecked(topic: Topic): Promise<void> | undefined {
+  whenChecked(topic: Topic, now: number): Promise<void> | undefined {
     if (this.#urgent.has(topic)) return Promise.resolve();
-    for (const { group, isSettledInTransaction } of this.#failing)
-      if (group.topic === topic && isSettledInTransaction)
+    for (const [delivery, retryAt] of this.#failing.get(topic) ?? []) {
+      if (retryAt > now || !delivery.isSettledInTransaction) continue;
+      if (this.#successorIdsOf(delivery).length > 0)
         return this.#deps.shard.tipDurable().catch(() => {});
+    }
     return undefined;
   }
 
-  failedInTransaction(delivery: Delivery): void {
-    if (this.#successorIdsOf(delivery).length > 0) this.#failing.add(delivery);
+  failedInTransaction(delivery: Delivery, retryAt: number): void {
+    const failing = getOrCreate(
+      this.#failing,
+      delivery.group.topic,
+      () => new Map<Delivery, number>(),
+    );
+    failing.set(delivery, Math.min(retryAt, failing.get(delivery) ?? retryAt));
   }
 
   deliveryEnded(delivery: Delivery): void {
-    this.#failing.delete(delivery);
-    if (this.#waitingFor.size === 0 && this.#unchecked.size === 0) return;
     const { topic } = delivery.group;
+    const failing = this.#failing.get(topic);
+    if (failing?.delete(delivery) === true && failing.size === 0) this.#failing.delete(topic);
+    if (this.#waitingFor.size === 0 && this.#unchecked.size === 0) return;
     if (!delivery.isAcknowledged)
       for (const id of this.#successorIdsOf(delivery)) this.#checkUrgently(topic, id);
     else for (const id of this.#waitingFor.get(delivery) ?? []) this.check(topic, id);
