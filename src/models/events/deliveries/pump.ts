@@ -153,7 +153,8 @@ export class DeliveryPump {
     if (mayOvertake && !group.pumpScheduled) this.#serveUrgent(group, now);
     if (group.heldBack.length > 0) void this.#storeStarts(group);
     // The released events are not queued yet, and a poll ends as soon as no run is scheduled.
-    else if (released > 0 && group.available.size > 0) this.#continueInSlice(group);
+    else if (released > 0 && [...group.available].some(({ isBrief }) => isBrief))
+      this.#continueInSlice(group);
   }
 
   async #storeStarts(group: Group): Promise<void> {
