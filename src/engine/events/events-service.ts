@@ -493,6 +493,7 @@ export class EventsService extends RunsService implements NamespaceEventsApi {
     await this.#parts.localConsumers.closeWorkers(timeoutMs);
     this.#parts.localConsumers.finishSubscriptions();
     this.#parts.replays.close();
+    await this.#parts.results.close();
     this.#parts.isClosed = true;
   }
 

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { dayMs, openLibrary } from "../../../test/support/library-database.ts";
+import { dayMs, latch, openLibrary } from "../../../test/support/library-database.ts";
 import { TurnCounter } from "../../../test/support/turn-counter.ts";
 import { EventResultStore } from "../../models/events/results/event-results.ts";
 import { ResultWaiterRegistry } from "../../models/events/results/result-waiters.ts";
+import { waitSeveralTicks } from "../../ports/pending-work-tracker.ts";
 import { WAITERS_PER_TURN } from "./results-service.ts";
 
 test("result() waits for completion, progress or its timeout", async (t) => {
@@ -74,4 +75,19 @@ test("the callers of result() that one change wakes continue in several turns", 
   await clock.advance(1000);
   for (const result of await Promise.all(results)) assert.equal(result?.state, "acknowledged");
   assert.ok(reads.inTurnMax <= 3 * WAITERS_PER_TURN, String(reads.inTurnMax));
+});
+
+test("all callers of result() get the results of the handlers that a close waits for", async (t) => {
+  const db = await openLibrary(t);
+  const finished = latch();
+  await db.events.publish({ topic: "t", id: "a", payload: "x" });
+  db.events.work({ topic: "t" }, () => finished.opened);
+  const results = Array.from({ length: 20 * WAITERS_PER_TURN }, () =>
+    db.events.result("t", "a", { waitMs: dayMs }).then((it) => it?.state, String),
+  );
+  await waitSeveralTicks();
+  const closed = db.close();
+  finished.open();
+  await closed;
+  assert.deepEqual(new Set(await Promise.all(results)), new Set(["acknowledged"]));
 });

@@ -83,6 +83,12 @@ export class EventResultsService {
     });
   }
 
+  /** Lets the callers that have been woken read their results, before reads begin to fail. */
+  close(): Promise<void> {
+    this.#woken.close();
+    return new Promise((resolve) => this.#clock.afterPromises(resolve));
+  }
+
   /** Waits until the event may have changed, or the time is up. */
   async changeOf(
     location: EventLocation,
